@@ -13,18 +13,19 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// An answer is what one store has for a query.
+// An answer is the result of a query in one store.
 type answer struct {
 	Choice
 	found snapshot.Found
-	err   error // why it has nothing
+	err   error // why the store has no result
 
-	// These are read only to compare several stores.
+	// The following fields are set only if several stores are compared.
 	listed []snapshot.Listing
-	opens  bool  // with the identities
-	broken error // why the data of Backup cannot be read, whatever the key
+	opens  bool  // the configured identities decrypt Backup
+	broken error // why the data of Backup cannot be read with any key
 }
 
+// readToCompare runs the query, and also reads the details that are needed to compare this store with other stores.
 func (a *answer) readToCompare(ctx context.Context, q Query) (err error) {
 	if a.listed, err = a.Catalog.Index(ctx); err != nil {
 		return err
@@ -32,13 +33,16 @@ func (a *answer) readToCompare(ctx context.Context, q Query) (err error) {
 	if err := a.read(ctx, q); err != nil {
 		return err
 	}
+
+	// Unreadable data is only recorded here. If no store has a better copy, the restore reports the error.
 	a.opens, err = a.Catalog.Decrypts(ctx, a.Backup)
-	if err != nil && !errors.Is(err, seal.ErrNoIdentity) { // if no copy is better, the restore reports it
+	if err != nil && !errors.Is(err, seal.ErrNoIdentity) {
 		a.broken = fmt.Errorf("the data of backup %s cannot be read: %w", a.Backup.ID, err)
 	}
 	return nil
 }
 
+// read runs the query in the store, and fills in the result.
 func (a *answer) read(ctx context.Context, q Query) error {
 	switch {
 	case q.Ref == Now && q.HasMoment():
@@ -46,35 +50,40 @@ func (a *answer) read(ctx context.Context, q Query) error {
 	case q.Ref == Now:
 		return a.findNow(ctx, q)
 	}
+
 	if err := a.findBackup(ctx, q, q.Ref); err != nil || !q.HasMoment() {
 		return err
 	}
 	return a.continueTo(ctx, q)
 }
 
+// findBackup selects the backup that ref names. If ref is ambiguous between lineages, the standby's lineage is used.
 func (a *answer) findBackup(ctx context.Context, q Query, ref string) (err error) {
 	search := snapshot.Search{Ref: ref, Live: q.Live, AnyLineage: q.AnyLineage}
 	if q.Skip != nil {
 		search.Skip = func(l snapshot.Listing) bool { return q.Skip(a.Store, l) }
 	}
+
 	a.found, err = a.Catalog.Find(ctx, search)
 	if q.isSettledByStandby(err) {
 		a.Catalog.Lineage = q.Standby
 		a.found, err = a.Catalog.Find(ctx, search)
 	}
+
 	if err == nil {
 		a.useBackup(a.found.Backup)
 	}
 	return err
 }
 
-// findNow finds the newest backup with all changes after it.
+// findNow selects the newest backup and all changes that were captured after it.
 func (a *answer) findNow(ctx context.Context, q Query) error {
 	if !q.Unattended {
 		if err := a.loadHistory(ctx, q); err != nil {
 			return err
 		}
 	}
+
 	err := a.findBackup(ctx, q, cmp.Or(q.base, snapshot.Latest))
 	if err == nil && q.Unattended {
 		a.History, a.Unread = replay.Of(ctx, a.Catalog, a.Backup)
@@ -82,6 +91,7 @@ func (a *answer) findNow(ctx context.Context, q Query) error {
 	if a.History == nil {
 		return err
 	}
+
 	_, a.Damage = a.History.Now()
 	m, until := a.History.End()
 	if m == nil && err != nil {
@@ -94,20 +104,22 @@ func (a *answer) findNow(ctx context.Context, q Query) error {
 	return nil
 }
 
-// loadHistory reads the log, if there is one, and then restricts the catalog to its lineage.
+// loadHistory reads the change log, if the store has one, and then restricts the catalog to the lineage of that log.
 func (a *answer) loadHistory(ctx context.Context, q Query) (err error) {
 	a.History, err = replay.Load(ctx, a.Catalog, q.Live)
 	if q.isSettledByStandby(err) {
 		a.Catalog.Lineage = q.Standby
 		a.History, err = replay.Load(ctx, a.Catalog, nil)
 	}
+
 	if a.History != nil {
 		a.Catalog.Lineage = a.History.Lineage()
 	}
 	return err
 }
 
-// isSettledByStandby reports whether err asks for a choice among lineages, of which the standby follows one.
+// isSettledByStandby reports whether err asks the user to choose among several lineages, and the standby's lineage is one
+// of them.
 func (q Query) isSettledByStandby(err error) bool {
 	several, ok := errors.AsType[*snapshot.LineagesError](err)
 	return ok && slices.ContainsFunc(several.Newest, func(b *snapshot.Backup) bool { return b.Cluster.Lineage == q.Standby })
@@ -123,7 +135,7 @@ func (a *answer) useMoment(m *replay.Moment) {
 	a.Moment, a.Revision = m, m.Revision
 }
 
-// extendTo moves Until forward, unless the time comes from a wrong clock.
+// extendTo moves Until forward to t, but never past the current time. It ignores a t that comes from a wrong clock.
 func (a *answer) extendTo(t time.Time) {
 	if t.After(a.Until) && !a.Catalog.IsFuture(t) {
 		a.Until = t

@@ -12,12 +12,14 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// ErrNoMoment means that a store has a log, and that neither the log nor a backup has a moment.
+// ErrNoMoment means that a store has a change log, but neither the log nor a backup contains the requested revision or
+// time.
 var ErrNoMoment = errors.New("moment not found")
 
 // HasMoment reports whether Revision or Time is set.
 func (q Query) HasMoment() bool { return q.Revision > 0 || !q.Time.IsZero() }
 
+// isIn reports whether the requested revision or time lies within the period.
 func (q Query) isIn(p snapshot.Period) bool {
 	if q.Revision > 0 {
 		return p.First <= q.Revision && q.Revision <= p.Last
@@ -25,10 +27,11 @@ func (q Query) isIn(p snapshot.Period) bool {
 	return !q.Time.Before(p.Since) && !q.Time.After(p.Until)
 }
 
-// isReached reports whether an answer is known to have the moment. Otherwise only the db of its backup can show that.
+// isReached reports whether a store's result is known to contain the requested revision or time. If it returns false, only
+// the backup's db can show whether it does.
 func (q Query) isReached(a *answer) bool { return a.Moment != nil || q.isIn(a.Backup.Period()) }
 
-// findMoment finds the moment in the log or, if that does not have it, the backup whose history has it.
+// findMoment looks for the requested revision or time in the change log first, and then in the history of the backups.
 func (a *answer) findMoment(ctx context.Context, q Query) (err error) {
 	if err := a.chooseLineage(ctx, q); err != nil {
 		return err
@@ -36,9 +39,11 @@ func (a *answer) findMoment(ctx context.Context, q Query) (err error) {
 	if err := a.loadHistory(ctx, q); err != nil {
 		return err
 	}
+
 	if err := a.findInLog(ctx, q); err != nil || a.Moment != nil {
 		return err
 	}
+
 	var b *snapshot.Backup
 	if q.Revision > 0 {
 		b, err = a.Catalog.ResolveRevision(ctx, q.Revision, q.Live)
@@ -54,6 +59,7 @@ func (a *answer) findMoment(ctx context.Context, q Query) (err error) {
 	return err
 }
 
+// findInLog selects the requested revision or time if the change log contains it. Otherwise the result stays unchanged.
 func (a *answer) findInLog(ctx context.Context, q Query) (err error) {
 	var m *replay.Moment
 	switch {
@@ -63,13 +69,15 @@ func (a *answer) findInLog(ctx context.Context, q Query) (err error) {
 	default:
 		m, err = a.History.AtTime(ctx, q.Time)
 	}
+
 	if m != nil {
 		a.useMoment(m)
 	}
 	return err
 }
 
-// continueTo adds the changes up to the moment, if that is after the backup and in the log.
+// continueTo adds the captured changes up to the requested revision or time. It does nothing if that moment is earlier than
+// the selected backup.
 func (a *answer) continueTo(ctx context.Context, q Query) (err error) {
 	isBefore := q.Time.Before(a.Backup.Started)
 	if q.Revision > 0 {
@@ -78,6 +86,7 @@ func (a *answer) continueTo(ctx context.Context, q Query) (err error) {
 	if isBefore || a.Backup.Kind != snapshot.KindOrdinary {
 		return nil
 	}
+
 	if a.History, err = replay.Of(ctx, a.Catalog, a.Backup); err != nil {
 		return err
 	}
@@ -87,23 +96,27 @@ func (a *answer) continueTo(ctx context.Context, q Query) (err error) {
 	return a.History.Lost(q.Revision)
 }
 
-// errUndecided marks the error of a store that has a moment, but leaves the choice of its lineage to the user.
+// errUndecided means that several lineages in a store contain the requested moment, so the user must choose a lineage.
 var errUndecided = errors.New("no lineage chosen")
 
-// chooseLineage restricts the catalog to the lineage that has the moment. If several have it, the live cluster selects one.
+// chooseLineage restricts the catalog to the lineage that contains the requested moment. If several trusted lineages
+// contain the moment, the lineage of the live cluster is used.
 func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 	having, err := q.lineagesWith(ctx, a.Catalog)
 	if len(having) == 0 {
 		return err
 	}
+
 	trusted := slices.DeleteFunc(slices.Clone(having), func(h *replay.History) bool { return !h.Trusted() })
 	if len(trusted) > 1 {
 		live := a.liveLineage(ctx, q)
 		trusted = slices.DeleteFunc(trusted, func(h *replay.History) bool { return h.Lineage() != live })
 	}
+
 	for _, h := range slices.Backward(having) {
 		a.Lineages = append(a.Lineages, h.Lineage())
 	}
+
 	switch {
 	case len(trusted) > 0:
 		a.Catalog.Lineage = trusted[0].Lineage()
@@ -113,15 +126,18 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 			"because its backups may be missing data"),
 			"to use it anyway, add %s", a.LineageFlags())
 	}
+
 	err = fail.As(errUndecided, fail.Usagef("that moment exists in several lineages (separate histories of the cluster)"))
 	return fail.WithHint(err, "choose one (listed newest first): %s", a.LineageFlags())
 }
 
-// liveLineage returns the lineage that the live cluster selects. Without an answer it returns "", and the user chooses.
+// liveLineage returns the lineage of the live cluster. It returns "" if the cluster does not answer, or continues no
+// lineage.
 func (a *answer) liveLineage(ctx context.Context, q Query) string {
 	if q.Live == nil || q.Live(ctx) == nil {
 		return ""
 	}
+
 	own, _ := a.Catalog.Continued(ctx, q.Live(ctx))
 	line, _, _ := a.Catalog.Line(ctx, q.Live)
 	if own == nil || len(line) == 0 {
@@ -130,18 +146,19 @@ func (a *answer) liveLineage(ctx context.Context, q Query) string {
 	return line[0].Cluster.Lineage
 }
 
-// LineageFlags returns the flag that chooses each of Lineages.
+// LineageFlags returns a comma-separated list with one --cluster flag for each entry of c.Lineages.
 func (c *Choice) LineageFlags() string {
 	flag := "--cluster " + c.Catalog.Cluster + "/"
 	return flag + strings.Join(c.Lineages, ", "+flag)
 }
 
-// lineagesWith returns the lineages that have the moment, or none if the catalog has only one.
+// lineagesWith returns the lineages that contain the requested moment. It returns nil if the catalog has only one lineage.
 func (q Query) lineagesWith(ctx context.Context, catalog *snapshot.Catalog) ([]*replay.History, error) {
 	listed, err := catalog.Index(ctx)
 	if !slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.Lineage != listed[0].Lineage }) {
 		return nil, err
 	}
+
 	backups, _, err := catalog.List(ctx)
 	if err != nil {
 		return nil, err

@@ -12,16 +12,16 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Now stands for the newest backup with all changes after it, in place of an id.
+// Now can be given instead of a backup ID. It selects the newest backup and all changes that were captured after it.
 const Now = "now"
 
-// changes is a db to which a log is applied.
+// changes describes a db that is built by replaying the change log onto a backup.
 type changes struct {
 	revision, size int64
 	build          func(ctx context.Context, path string) (replay.State, error)
 }
 
-// FromMoment returns the source of a backup with the changes up to a moment.
+// FromMoment returns a Source that consists of a backup and the captured changes up to the moment m.
 func FromMoment(catalog *snapshot.Catalog, m *replay.Moment, now func() time.Time) *Source {
 	s := FromBackup(catalog, m.Backup, now)
 	s.changes = &changes{m.Revision, m.Size(), func(ctx context.Context, path string) (replay.State, error) {
@@ -32,12 +32,12 @@ func FromMoment(catalog *snapshot.Catalog, m *replay.Moment, now func() time.Tim
 	return s
 }
 
-// FromStandby returns the source of a standby as it is.
+// FromStandby returns a Source for the current state of a standby's db.
 func FromStandby(standby *replay.Standby, now func() time.Time) *Source {
 	return &Source{Name: Now, changes: &changes{standby.Revision, standby.Size, standby.Build}, now: now}
 }
 
-// LogRevision returns the revision up to which the source has changes of a log, or 0 for a source without any.
+// LogRevision returns the last revision that the source takes from the change log, or 0 if the source uses no change log.
 func (s *Source) LogRevision() int64 {
 	if s.changes == nil {
 		return 0
@@ -49,31 +49,35 @@ func (s *Source) changesInput() restore.Input {
 	return restore.Input{Size: s.changes.size, Revision: s.changes.revision, Build: func(ctx context.Context, path string) error {
 		state, err := s.changes.build(ctx, path)
 		if err == nil {
-			s.Replayed, s.changes.revision = &state, state.Revision // a standby may have gone on
+			s.Replayed, s.changes.revision = &state, state.Revision // a standby may have advanced in the meantime
 		}
 		return err
 	}}
 }
 
-// checkChanges is the name of the check that a log could be applied.
+// checkChanges names the check that replays the change log.
 const checkChanges = "changes"
 
+// verifyChanges replays the change log into a temporary snapshot in dir, and verifies that snapshot.
 func (s *Source) verifyChanges(ctx context.Context, dir string) (*Opened, error) {
 	start := s.now()
 	out, err := s.rewrite(ctx, s.changesInput(), dir)
 	if err != nil {
 		return nil, err
 	}
+
 	check := snapshot.Check{Name: checkChanges, Verdict: snapshot.Match, Detail: s.DescribeChanges(), Seconds: s.now().Sub(start).Seconds()}
 	out.Checks = append(snapshot.Checks{check}, out.Checks...)
 	return out, nil
 }
 
-// DescribeChanges says which changes were applied, and how far the cluster's own hashes prove them. It needs Replayed.
+// DescribeChanges says which changes were replayed, and up to which revision the cluster's own hashes confirm them.
+// s.Replayed must be set.
 func (s *Source) DescribeChanges() string {
 	r := s.Replayed
 	text := fmt.Sprintf("%s up to %d, as of %s", english.Plural(int(r.Revision-r.Base), "revision", ""), r.Revision,
 		r.Time.UTC().Format(time.RFC3339))
+
 	if r.Mismatch != "" {
 		return text + "; NOT PROVEN: " + r.Mismatch
 	}

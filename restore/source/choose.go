@@ -19,53 +19,75 @@ import (
 
 // A Query says which state of a cluster is wanted.
 type Query struct {
-	// Ref is [Now], or anything that [snapshot.Catalog.Resolve] takes.
+	// Ref is [Now], or any reference that [snapshot.Catalog.Resolve] accepts.
 	Ref string
-	// Revision or Time is a moment. With [Now], it is looked for in all backups and changes.
+
+	// Revision or Time selects a moment in the cluster's history. If Ref is [Now], all backups and captured changes are
+	// searched for that moment.
 	Revision int64
 	Time     time.Time
 
-	// Live returns the status of the running cluster, or nil. It is called at most once, to choose a lineage. It may be nil.
+	// Live returns the status of the running cluster, or nil. It is called at most once, to choose a lineage. Live is
+	// optional.
 	Live func(context.Context) *pb.StatusResponse
-	// Standby is the lineage of a standby. Without a live cluster, it chooses among the clusters that use one name.
+
+	// Standby is the lineage that a standby follows. If several clusters use the same name and no live cluster answers,
+	// this lineage is chosen.
 	Standby string
 
-	// Tolerant is for a caller that judges Choice.Unreadable, Choice.Damage and Choice.Unread itself. Otherwise they are errors.
+	// Tolerant means that the caller handles Choice.Unreadable, Choice.Damage and Choice.Unread. Otherwise Choose returns
+	// these errors.
 	Tolerant bool
-	// Unattended is for a caller that cannot ask the user. It is tolerant. Of stores with different lineages, it gets the newest.
+
+	// Unattended means that the caller cannot ask the user. It implies Tolerant. If the stores have different lineages, the
+	// newest lineage is chosen.
 	Unattended bool
+
 	// AnyLineage gives an unattended caller the newest trusted backup even if several clusters use the name.
 	AnyLineage bool
-	// Skip reports whether an unattended caller has no use for a backup, for example because it is damaged. It may be nil.
+
+	// Skip reports whether an unattended caller rejects a backup, for example because the backup is damaged. Skip is
+	// optional.
 	Skip func(Store, snapshot.Listing) bool
 
-	base string // id of the backup that Now continues; "" for the newest
+	// base is the ID of the backup that [Now] starts from. If it is empty, the newest backup is used.
+	base string
 }
 
-// A Choice is what a restore would give.
+// A Choice is the backup, and the captured changes, that a restore would use.
 type Choice struct {
 	Store
 	Backup   *snapshot.Backup
-	Moment   *replay.Moment  // the changes after Backup; nil without any
-	History  *replay.History // nil if no log was read
-	Revision int64           // where Backup ends, with the changes
-	// Until is when the cluster was at Revision, unless a moment was asked for. It is never in the future: it is zero if all
-	// dates are.
+	Moment   *replay.Moment  // the captured changes after Backup, or nil
+	History  *replay.History // nil if no change log was read
+	Revision int64           // the last revision of Backup and Moment together
+
+	// Until is the time at which the cluster was at Revision, unless the query asked for a specific moment. It is never in
+	// the future. It is zero if all the dates in the store are in the future.
 	Until time.Time
 
-	Passed   []Passed           // stores that have failed, and later backups of all stores that are unreadable or misdated
-	Later    []*snapshot.Backup // oldest first, of all stores: suspicious, emergency backups, or of another lineage
-	Lineages []string           // that have the moment, the newest first, if the store has several
-	Copies   []*Choice          // of the same state, in other stores
+	// Passed lists the stores that failed, and the later backups in any store that are unreadable or misdated.
+	Passed []Passed
 
-	Unreadable error // a newer backup cannot be read, and no store makes up for it
+	// Later lists the readable later backups of all stores, oldest first. Each was skipped because it is suspicious, is an
+	// emergency backup, or belongs to another lineage.
+	Later []*snapshot.Backup
+
+	// Lineages lists the lineages that contain the requested moment, newest first. It is set only if the store has several
+	// lineages.
+	Lineages []string
+
+	// Copies lists the other stores that can restore the same state.
+	Copies []*Choice
+
+	Unreadable error // a newer backup cannot be read, and no other store has its data
 	Damage     error // later changes were captured, and no store can restore them
-	Unread     error // the log of Store cannot be read just now
+	Unread     error // the change log in Store cannot be read at the moment
 
 	stores *Stores
 }
 
-// Source returns the source that reads the choice.
+// Source returns a Source that reads the chosen backup and changes.
 func (c *Choice) Source(now func() time.Time) *Source {
 	s := FromBackup(c.Catalog, c.Backup, now)
 	if c.Moment != nil {
@@ -75,14 +97,16 @@ func (c *Choice) Source(now func() time.Time) *Source {
 	return s
 }
 
-// Choose answers what a restore would give: it asks all stores, and returns the answer that reaches furthest in the lineage that is
-// meant. A store that fails is passed over, and moved to s.Failed. It is an error if no store has an answer, and a
-// [snapshot.LineagesError] if nothing chooses a lineage.
+// Choose decides which backup and changes a restore would use. It queries all stores, and returns the result that reaches
+// furthest in the intended lineage. A store that fails is skipped and moved to s.Failed.
+//
+// Choose returns an error if no store has a result. The error is a [snapshot.LineagesError] if the lineage is ambiguous.
 func (s *Stores) Choose(ctx context.Context, q Query) (*Choice, error) {
 	if live := q.Live; live != nil {
 		once := sync.OnceValue(func() *pb.StatusResponse { return live(ctx) })
 		q.Live = func(context.Context) *pb.StatusResponse { return once() }
 	}
+
 	all := s.answers(ctx, q)
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -90,6 +114,7 @@ func (s *Stores) Choose(ctx context.Context, q Query) (*Choice, error) {
 	if err := q.checkUnique(all); err != nil {
 		return nil, err
 	}
+
 	rivals, err := s.ofOneLineage(ctx, q, all)
 	if err != nil {
 		return nil, err
@@ -97,37 +122,43 @@ func (s *Stores) Choose(ctx context.Context, q Query) (*Choice, error) {
 	if len(rivals) == 0 {
 		return nil, s.whyNone(all)
 	}
+
 	slices.SortStableFunc(rivals, func(a, b *answer) int { return q.compare(b, a) })
 	best := rivals[0]
 	choice := best.Choice
+
 	choice.Passed = slices.Clone(s.Failed)
 	for _, a := range all {
 		choice.addPassed(a)
 		choice.addDoubts(q, best, a)
 	}
+
 	for _, a := range rivals[1:] {
 		isCutAlike := !q.HasMoment() || (a.Moment == nil) == (best.Moment == nil)
 		if a.Backup.ID == best.Backup.ID && a.Revision == best.Revision && isCutAlike {
 			choice.Copies = append(choice.Copies, &a.Choice)
 		}
 	}
+
 	if doubt := cmp.Or(choice.Damage, choice.Unread, choice.Unreadable); doubt != nil && !q.Tolerant && !q.Unattended {
 		return nil, doubt
 	}
 	return &choice, nil
 }
 
-// answers returns what each store has. A store that lacks the state, or has it damaged, has answered too.
+// answers runs the query in every open store, and moves the stores that fail to s.Failed. A store does not count as failed
+// if the requested data is merely missing or damaged.
 func (s *Stores) answers(ctx context.Context, q Query) (all []*answer) {
 	asked := s.Open
 	replies := ask(ctx, s, func(ctx context.Context, store Store) (*answer, error) {
-		own := *store.Catalog // it may be restricted to a lineage
+		own := *store.Catalog // a copy, because the query may restrict the catalog to one lineage
 		a := &answer{Choice: Choice{Store: Store{store.URL, &own}, stores: s}}
 		if len(asked) > 1 {
 			return a, a.readToCompare(ctx, q)
 		}
 		return a, a.read(ctx, q)
 	})
+
 	s.Open = nil
 	for i, r := range replies {
 		isAnswer := r.err == nil || errors.Is(r.err, fail.ErrUsage) || errors.Is(r.err, fail.ErrVerification)
@@ -141,7 +172,8 @@ func (s *Stores) answers(ctx context.Context, q Query) (all []*answer) {
 	return all
 }
 
-// whyNone returns the errors of the stores. That one lacks a backup says little if another one has failed.
+// whyNone explains why no store has a result. If any store has failed, it reports only the failures, because a failed store
+// may hold the backup that the other stores lack.
 func (s *Stores) whyNone(all []*answer) error {
 	failed := slices.Clone(s.Failed)
 	var lacking []Passed
@@ -154,13 +186,14 @@ func (s *Stores) whyNone(all []*answer) error {
 			lacking = append(lacking, Passed{Reason: a.err})
 		}
 	}
+
 	if len(failed) > 0 {
 		return joinReasons(failed)
 	}
 	return joinReasons(lacking)
 }
 
-// addPassed adds what one store has passed over.
+// addPassed adds the problems and skipped backups of one store to c.Passed and c.Later.
 func (c *Choice) addPassed(a *answer) {
 	before := len(c.Passed)
 	for _, p := range a.found.Passed {
@@ -171,6 +204,7 @@ func (c *Choice) addPassed(a *answer) {
 	if isOther := a.err == nil && a.Backup.ID != c.Backup.ID; isOther && a.Catalog.IsFuture(a.Backup.Started) {
 		c.Passed = append(c.Passed, Passed{a.URL, a.Backup.ID, fmt.Errorf("backup %s %w", a.Backup.ID, snapshot.ErrMisdated)})
 	}
+
 	if errors.Is(a.err, fail.ErrVerification) && len(c.Passed) == before {
 		c.Passed = append(c.Passed, Passed{URL: a.URL, Reason: a.err})
 	}
@@ -180,6 +214,7 @@ func (c *Choice) addPassed(a *answer) {
 	if a.broken != nil && a.Store != c.Store {
 		c.Passed = append(c.Passed, Passed{a.URL, a.Backup.ID, a.broken})
 	}
+
 	for _, b := range a.found.Later() {
 		isKnown := slices.ContainsFunc(c.Later, func(other *snapshot.Backup) bool { return other.ID == b.ID })
 		if !isKnown && b.Started.After(c.Backup.Started) {
@@ -189,7 +224,8 @@ func (c *Choice) addPassed(a *answer) {
 	slices.SortStableFunc(c.Later, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
 }
 
-// addDoubts adds the damage in a store that had more than the best one. Otherwise a sound store with old data would hide it.
+// addDoubts records damage in a store that held newer data than the best result. Without this, an intact store with old
+// data would hide the loss.
 func (c *Choice) addDoubts(q Query, best, a *answer) {
 	if slices.ContainsFunc(a.found.Passed, best.lacks) {
 		c.Unreadable = cmp.Or(c.Unreadable, a.found.Doubt)
@@ -197,6 +233,7 @@ func (c *Choice) addDoubts(q Query, best, a *answer) {
 	if q.HasMoment() && !q.isReached(best) && errors.Is(a.err, fail.ErrVerification) {
 		c.Damage = cmp.Or(c.Damage, a.err)
 	}
+
 	if a.Damage == nil || a.err != nil || !sameLineage(best, a) {
 		return
 	}
@@ -207,7 +244,7 @@ func (c *Choice) addDoubts(q Query, best, a *answer) {
 	}
 }
 
-// lacks reports whether a backup is unreadable, and has more than the answer.
+// lacks reports whether the skipped backup p is unreadable and holds newer data than this result.
 func (a *answer) lacks(p snapshot.Passed) bool {
 	began, _ := p.Listing.Began()
 	switch {

@@ -12,8 +12,10 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// compare is positive if a is the better answer. Both are of one lineage, so that revisions decide before clocks. A key or
-// damage decides only between equals: an older state is never taken because a key is missing.
+// compare returns a positive number if a is a better result than b. Both results belong to one lineage, so revisions count
+// before times.
+//
+// Missing keys and damage only break ties. An older state is never chosen because a key is missing.
 func (q Query) compare(a, b *answer) int {
 	by := func(has func(*answer) bool) int {
 		switch {
@@ -24,21 +26,23 @@ func (q Query) compare(a, b *answer) int {
 		}
 		return -1
 	}
+
 	reach := cmp.Compare(a.Revision, b.Revision)
 	if q.HasMoment() {
-		if q.Ref == Now && a.Moment == nil { // the first backup after the moment is the nearest
+		if q.Ref == Now && a.Moment == nil { // the first backup after the moment is the closest to it
 			reach = -reach
 		}
 		isCaptured := func(a *answer) bool { return a.Moment != nil && a.Moment.Uncaptured.IsZero() }
 		reach = cmp.Or(by(isCaptured), by(func(a *answer) bool { return a.Moment != nil }), reach)
 	}
-	// A log that cannot be read may reach further, which the caller has to learn.
+
+	// An unreadable change log may hold later changes. Prefer its store, so that the caller sees the error.
 	mayGoOn := func(a *answer) bool { return a.Moment != nil || a.Unread != nil }
 	isSound := func(a *answer) bool { return a.Damage == nil }
 	return cmp.Or(reach, by(func(a *answer) bool { return a.opens }), by(isSound), a.Until.Compare(b.Until), by(mayGoOn))
 }
 
-// checkUnique refuses a prefix that begins the ids of several backups, in whichever stores.
+// checkUnique returns an error if q.Ref is a prefix of several backup IDs, counted across all stores.
 func (q Query) checkUnique(all []*answer) error {
 	var ids []string
 	for _, a := range all {
@@ -48,6 +52,7 @@ func (q Query) checkUnique(all []*answer) error {
 			}
 		}
 	}
+
 	if len(ids) < 2 || slices.Contains(ids, q.Ref) {
 		return nil
 	}
@@ -55,7 +60,7 @@ func (q Query) checkUnique(all []*answer) error {
 	return fail.WithHint(err, "specify more characters of the id")
 }
 
-// usable returns the answers that have the state.
+// usable returns the results that can restore the requested state.
 func (q Query) usable(all []*answer) []*answer {
 	found := slices.DeleteFunc(slices.Clone(all), func(a *answer) bool { return a.err != nil || isSuspected(a.Backup, all) })
 	if q.HasMoment() && slices.ContainsFunc(found, q.isReached) {
@@ -64,8 +69,8 @@ func (q Query) usable(all []*answer) []*answer {
 	return found
 }
 
-// isSuspected reports whether only another store has marked a backup as suspicious. A store that was lost with the cluster has
-// no earlier backup that would show the loss.
+// isSuspected reports whether b looks trustworthy in its own store, but another store marks it as suspicious. This happens
+// if b's store was lost with the cluster, because that store then has no earlier backup that would reveal the data loss.
 func isSuspected(b *snapshot.Backup, all []*answer) bool {
 	return b.Suspicious == "" && slices.ContainsFunc(all, func(a *answer) bool {
 		return slices.ContainsFunc(a.found.Later(), func(other *snapshot.Backup) bool {
@@ -75,13 +80,14 @@ func isSuspected(b *snapshot.Backup, all []*answer) bool {
 	})
 }
 
-// sameLineage reports whether two answers are of one history. Stores that were first written separately have different names
-// for it, and the same backups since.
+// sameLineage reports whether two results belong to the same cluster history. Stores that received their first backups
+// separately use different lineage names for one history, so a shared backup ID also counts as a match.
 func sameLineage(a, b *answer) bool {
 	ours, theirs := a.Backup.Cluster.Lineage, b.Backup.Cluster.Lineage
 	if ours == theirs {
 		return true
 	}
+
 	isOurs := make(map[string]bool)
 	for _, l := range a.listed {
 		isOurs[l.ID] = l.Lineage == ours
@@ -89,22 +95,27 @@ func sameLineage(a, b *answer) bool {
 	return slices.ContainsFunc(b.listed, func(l snapshot.Listing) bool { return l.Lineage == theirs && isOurs[l.ID] })
 }
 
-// ofOneLineage returns the usable answers of the lineage that is meant. The rules are those for the lineages in one store.
+// ofOneLineage chooses a lineage, and returns the usable results that belong to it. It applies the same rules as the choice
+// among the lineages of a single store.
 func (s *Stores) ofOneLineage(ctx context.Context, q Query, all []*answer) ([]*answer, error) {
 	found := q.usable(all)
 	undecided := slices.IndexFunc(all, func(a *answer) bool {
 		_, several := errors.AsType[*snapshot.LineagesError](a.err)
 		return several || errors.Is(a.err, errUndecided)
 	})
+
 	chosen := newestOf(found)
 	isOther := func(a *answer) bool { return !sameLineage(chosen, a) }
 	if undecided < 0 && !slices.ContainsFunc(found, isOther) {
 		return found, nil
 	}
+
+	// The lineages conflict. The lineage of the live cluster takes precedence over the newest lineage.
 	isSettled := undecided < 0 && q.mayTakeNewest(chosen, found)
 	if live := s.continued(ctx, q, found); live != nil || !isSettled {
 		chosen = live
 	}
+
 	switch {
 	case chosen != nil:
 		return slices.DeleteFunc(found, isOther), nil
@@ -114,8 +125,8 @@ func (s *Stores) ofOneLineage(ctx context.Context, q Query, all []*answer) ([]*a
 	return nil, severalLineages(all)
 }
 
-// mayTakeNewest reports whether the newest answer is meant although others have other lineages. A store that has those too has
-// already preferred its own.
+// mayTakeNewest reports whether the newest result can be chosen although other stores offer other lineages. If the store
+// with the newest result also holds those lineages, it has already compared them and rejected them.
 func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
 	if q.Unattended || newest.Backup.Cluster.Lineage == q.Standby {
 		return true
@@ -126,7 +137,7 @@ func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
 	})
 }
 
-// newestOf returns the answer with the latest date, or nil.
+// newestOf returns the result with the latest date, or nil if found is empty.
 func newestOf(found []*answer) *answer {
 	if len(found) == 0 {
 		return nil
@@ -134,7 +145,8 @@ func newestOf(found []*answer) *answer {
 	return slices.MaxFunc(found, func(a, b *answer) int { return a.date().Compare(b.date()) })
 }
 
-// date orders lineages. As within one store, it may be a little in the future.
+// date returns the time by which lineages are ordered. It may be up to an hour in the future, as for the lineages of a
+// single store.
 func (a *answer) date() time.Time {
 	if began := a.Backup.Started; began.After(a.Until) && !a.Catalog.IsFarFuture(began) {
 		return began
@@ -142,11 +154,12 @@ func (a *answer) date() time.Time {
 	return a.Until
 }
 
-// continued returns the newest answer whose lineage the live cluster continues, or nil.
+// continued returns the newest result that belongs to the lineage of the live cluster, or nil.
 func (s *Stores) continued(ctx context.Context, q Query, found []*answer) *answer {
 	if q.Live == nil || len(found) == 0 || q.Live(ctx) == nil {
 		return nil
 	}
+
 	return newestOf(slices.DeleteFunc(slices.Clone(found), func(a *answer) bool {
 		one := &Stores{Open: []Store{a.Store}, Limit: cmp.Or(s.Limit, patience), Log: s.Log}
 		same := ask(ctx, one, func(ctx context.Context, _ Store) (bool, error) {
@@ -156,7 +169,7 @@ func (s *Stores) continued(ctx context.Context, q Query, found []*answer) *answe
 	}))
 }
 
-// severalLineages returns the error that names the lineages of all stores.
+// severalLineages returns an error that lists the lineages of all stores, and asks the user to choose one.
 func severalLineages(all []*answer) error {
 	several := &snapshot.LineagesError{Cluster: all[0].Catalog.Cluster}
 	var backups []*snapshot.Backup
@@ -168,10 +181,13 @@ func severalLineages(all []*answer) error {
 			backups = append(backups, a.Backup)
 		}
 	}
+
+	// Keep only the newest backup of each lineage.
 	slices.SortStableFunc(backups, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
 	for _, b := range backups {
 		others := slices.DeleteFunc(several.Newest, func(older *snapshot.Backup) bool { return older.Cluster.Lineage == b.Cluster.Lineage })
 		several.Newest = append(others, b)
 	}
+
 	return fail.WithHint(fail.As(fail.ErrUsage, several), "--cluster NAME/LINEAGE chooses one")
 }

@@ -16,22 +16,26 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// checkEncryption decrypts the objects of a backup with its kept files alone. It returns no check if nothing is encrypted at rest.
+// checkEncryption tests whether the host files in a backup have the keys to decrypt its Kubernetes objects. It returns no
+// check if no object is encrypted at rest.
 func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) (snapshot.Checks, error) {
 	isReadable := v.Report != nil && v.Checks.ContentErr() == nil
 	if s.Backup == nil || !isReadable || len(v.Report.Values.Encrypted) == 0 {
 		return nil, nil
 	}
+
 	start := s.now()
 	files, err := s.KeptFiles(ctx)
 	isUnknown := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
 	if err != nil && !isUnknown {
 		return nil, err
 	}
+
 	uses, err := kubernetes.TryKeys(ctx, v.DB, files)
 	if err != nil || len(uses) == 0 {
 		return nil, err
 	}
+
 	var check snapshot.Check
 	switch {
 	case s.Backup.Files == nil:
@@ -41,27 +45,32 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	default:
 		check = judgeKeys(uses)
 	}
+
 	check.Name, check.Seconds = snapshot.RungEncryption, s.now().Sub(start).Seconds()
 	return snapshot.Checks{check}, nil
 }
 
-// judgeUnreadFiles repeats a lack of keys from the last rehearsal of the backup, because only the newest report counts.
+// judgeUnreadFiles returns the result of the encryption check for a backup whose host files cannot be read. If the last
+// rehearsal found missing keys, that result is repeated, because only the newest report counts.
 func (s *Source) judgeUnreadFiles(ctx context.Context, uses []kubernetes.KeyUse) snapshot.Check {
-	if last, _ := s.Catalog.LatestReport(ctx, s.Backup, snapshot.ReportRehearsal); last != nil { // another check covers reports
+	// The error can be ignored, because another check covers unreadable reports.
+	if last, _ := s.Catalog.LatestReport(ctx, s.Backup, snapshot.ReportRehearsal); last != nil {
 		if i := slices.IndexFunc(last.Checks, func(c snapshot.Check) bool { return c.LacksKeys }); i >= 0 {
 			return last.Checks[i]
 		}
 	}
+
 	detail := "the host files in the backup cannot be read here; a new host needs " + nameKeys(uses)
 	return snapshot.Check{Verdict: snapshot.NotComparable, Detail: detail, FilesUnread: true}
 }
 
-// KeptFiles returns the contents of the files of the backup by path.
+// KeptFiles returns the contents of the backup's host files, keyed by path.
 func (s *Source) KeptFiles(ctx context.Context) (map[string][]byte, error) {
 	files := make(map[string][]byte)
 	if s.Backup == nil || s.Backup.Files == nil {
 		return files, nil
 	}
+
 	archive, err := s.Catalog.Files(ctx, s.Backup)
 	if err != nil {
 		return nil, err
@@ -73,7 +82,8 @@ func (s *Source) KeptFiles(ctx context.Context) (map[string][]byte, error) {
 	return files, err
 }
 
-// judgeKeys names keys, but neither objects nor files: reports are not encrypted.
+// judgeKeys returns the result of the encryption check. The result names keys, but no objects or files, because reports are
+// stored unencrypted.
 func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 	var lacking, plugins []string
 	var proven []kubernetes.KeyUse
@@ -91,6 +101,7 @@ func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 			proven, decrypted = append(proven, u), decrypted+u.Objects
 		}
 	}
+
 	check := snapshot.Check{Verdict: snapshot.Match, LacksKeys: len(lacking) > 0}
 	parts := slices.Concat(lacking, plugins)
 	if len(parts) > 0 {

@@ -19,17 +19,17 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// file is a file with a snapshot, which another tool may have packed.
+// file is a snapshot file. The file is packed if another tool has compressed, archived or encrypted the snapshot.
 type file struct {
 	name       string
-	download   *snapshot.Spool // the content of an object in a bucket; nil for a file of this host
+	download   *snapshot.Spool // the content of an object from a bucket, or nil for a local file
 	packed     bool
-	identities *seal.Identities // for a packed one
-	kubernetes finder           // sees a packed one when it is unpacked
+	identities *seal.Identities // the keys that decrypt a packed file
+	kubernetes finder           // scans a packed file while size unpacks it
 }
 
-// FromFile returns the source of a file. It calls identities only if the file is packed, because a private
-// key may have a passphrase.
+// FromFile returns a Source for a snapshot file. It calls identities only if the file is packed, because loading a private
+// key may prompt for a passphrase.
 func FromFile(name string, identities func() (*seal.Identities, error), now func() time.Time) (*Source, error) {
 	return fromFile(&file{name: name}, identities, now)
 }
@@ -57,15 +57,15 @@ func fromFile(s *file, identities func() (*seal.Identities, error), now func() t
 	return &Source{Name: s.name, file: s, now: now}, nil
 }
 
-// IsObject reports whether the source was downloaded from the URL in its name.
+// IsObject reports whether the source was downloaded from a bucket. If so, s.Name is the URL of the object.
 func (s *Source) IsObject() bool { return s.file != nil && s.file.download != nil }
 
-// CopyHint says how to get an object as a file, for a program that cannot read a bucket.
+// CopyHint tells the user how to download an object to a file, for use with a program that cannot read from a bucket.
 func CopyHint(url string) string {
 	return "first copy the object to this host: etcdha snapshot get " + text.Quote(url) + " FILE"
 }
 
-// openFile is a file as it is stored, packed or not.
+// openFile gives access to the raw bytes of a snapshot file, without unpacking them.
 type openFile struct {
 	content io.ReaderAt
 	size    int64
@@ -88,8 +88,8 @@ func (s *file) open() (openFile, error) {
 	return openFile{content: f, size: fi.Size(), close: f.Close}, nil
 }
 
-// size returns the size of the unpacked snapshot in bytes. It unpacks a packed one, which
-// also checks that it is complete before anything is written.
+// size returns the size of the unpacked snapshot in bytes. It must unpack a packed file to learn the size. This also
+// detects an incomplete file before anything is written.
 func (s *file) size(ctx context.Context) (int64, error) {
 	if s.packed {
 		var size int64
@@ -103,14 +103,15 @@ func (s *file) size(ctx context.Context) (int64, error) {
 	}
 	defer f.close()
 
-	_, err = dbfile.Open(f.content, f.size) // detects other files and truncated ones at once
+	_, err = dbfile.Open(f.content, f.size) // fails early for a truncated file, or a file that is not a db
 	if errors.Is(err, dbfile.ErrCorrupt) {
 		err = fail.As(fail.ErrVerification, err)
 	}
 	return f.size, err
 }
 
-// withCopyHint completes the advice to unpack an object by hand.
+// withCopyHint extends a hint that advises unpacking the file manually. For an object in a bucket, it adds the download
+// command.
 func (s *file) withCopyHint(err error) error {
 	hasAdvice := errors.Is(err, fail.ErrVerification) && fail.Hint(err) != ""
 	if s.download == nil || !hasAdvice {
@@ -119,22 +120,24 @@ func (s *file) withCopyHint(err error) error {
 	return fail.ReplaceHint(err, "%s\n%s", CopyHint(s.name), fail.Hint(err))
 }
 
-// kubernetesPrefix begins the keys of kube-apiserver by default.
+// kubernetesPrefix is the default prefix of the etcd keys that kube-apiserver writes.
 var kubernetesPrefix = []byte("/registry/")
 
-// finder looks for the prefix in everything that is written to it.
+// finder is an [io.Writer] that searches the written bytes for kubernetesPrefix.
 type finder struct {
 	found bool
-	last  []byte // the end of what was written, in which the prefix can begin
+	last  []byte // the last bytes written, in case the prefix spans two writes
 }
 
 func (f *finder) Write(p []byte) (int, error) {
 	if f.found {
 		return len(p), nil
 	}
+
 	overlap := len(kubernetesPrefix) - 1
 	edge := append(f.last, p[:min(len(p), overlap)]...)
 	f.found = bytes.Contains(edge, kubernetesPrefix) || bytes.Contains(p, kubernetesPrefix)
+
 	if len(p) >= overlap {
 		edge = p
 	}
@@ -142,22 +145,26 @@ func (f *finder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// hasKubernetes looks for the prefix that kube-apiserver gives to its keys by default.
+// hasKubernetes reports whether the snapshot has keys that start with kubernetesPrefix.
 func (s *file) hasKubernetes(ctx context.Context) bool {
 	if s.packed {
 		return s.kubernetes.found
 	}
+
 	f, err := s.open()
 	if err != nil {
 		return false
 	}
 	defer f.close()
+
 	db, err := dbfile.Open(f.content, f.size)
 	if err != nil {
 		return false
 	}
+
+	// Read only the oldest records. Errors are ignored here, because the restore reports a damaged db.
 	found, left := false, 1000
-	_ = db.ForEachRecord(ctx, 0, func(r dbfile.Record) error { // the restore reports damage
+	_ = db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		found = bytes.HasPrefix(r.Key, kubernetesPrefix)
 		if left--; found || left == 0 {
 			return errEnough
@@ -170,13 +177,14 @@ func (s *file) hasKubernetes(ctx context.Context) bool {
 // errEnough ends an iteration.
 var errEnough = errors.New("enough was read")
 
-// write writes the unpacked snapshot. size is its size in bytes, or 0 if it is not known yet.
+// write writes the unpacked snapshot to w. size is the unpacked size in bytes, or 0 if that is not known yet.
 func (s *file) write(ctx context.Context, w io.Writer, size int64, report progress.Report) error {
 	f, err := s.open()
 	if err != nil {
 		return err
 	}
 	defer f.close()
+
 	if !s.packed {
 		return dbcopy.Copy(ctx, w, f.content, 0, size, report)
 	}
@@ -188,6 +196,7 @@ func (s *file) verify(ctx context.Context, spoolDir string, now func() time.Time
 	if s.packed {
 		return s.verifyPacked(ctx, spoolDir, now)
 	}
+
 	f, err := s.open()
 	if err != nil {
 		return nil, err
@@ -195,6 +204,8 @@ func (s *file) verify(ctx context.Context, spoolDir string, now func() time.Time
 	return verifyPlain(ctx, f.content, f.size, f.close, now)
 }
 
+// verifyPlain verifies an unpacked snapshot. It calls closeFile if it returns an error. Otherwise [Opened.Close] calls
+// closeFile.
 func verifyPlain(ctx context.Context, r io.ReaderAt, size int64, closeFile func() error, now func() time.Time) (*Opened, error) {
 	v, err := snapshot.Verify(ctx, r, size, now)
 	if err != nil {
@@ -203,7 +214,7 @@ func verifyPlain(ctx context.Context, r io.ReaderAt, size int64, closeFile func(
 	return &Opened{Verification: v, Plain: r, Size: size, close: closeFile}, nil
 }
 
-// verifyPacked also checks that the file can be unpacked.
+// verifyPacked unpacks the file into spoolDir and verifies the snapshot. A failure to unpack is reported as a failed check.
 func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() time.Time) (*Opened, error) {
 	start := now()
 	size, err := s.size(ctx)
@@ -215,6 +226,7 @@ func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() tim
 	if err != nil {
 		return nil, fmt.Errorf("verify %s: %w", s.name, err)
 	}
+
 	spool, err := snapshot.NewSpoolFor(ctx, spoolDir, size)
 	if err != nil {
 		return nil, err
@@ -222,6 +234,7 @@ func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() tim
 	if err := s.write(ctx, spool, size, nil); err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}
+
 	in, err := verifyPlain(ctx, spool, size, spool.Close, now)
 	if err == nil {
 		in.Checks = append(snapshot.Checks{check}, in.Checks...)

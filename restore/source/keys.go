@@ -9,18 +9,21 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// searchedForKeys limits the manifests that [WithKeys] reads. Held backups come in addition.
+// searchedForKeys is the number of manifests that [WithKeys] reads at most. Held backups are read even beyond this limit.
 const searchedForKeys = 20
 
-// WithKeys returns the newest trusted backup before b whose files may have the cluster's keys, or nil. It is of the same lineage, or of
-// the lineage before. Nothing restores it unasked: the CAs may have been rotated since.
+// WithKeys returns the newest trusted backup before b whose host files may contain the cluster's keys, or nil. It searches
+// the lineage of b, and the lineage that b's lineage replaced.
+//
+// Use the result only for a hint. Do not restore its files automatically, because the CAs may have been rotated since.
 func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) *snapshot.Backup {
-	listed, _ := c.Index(ctx) // it is only for a hint
+	listed, _ := c.Index(ctx) // an error only costs the hint
 	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
 		isOwn := l.Lineage == b.Cluster.Lineage || b.Origin != nil && l.Lineage == b.Origin.Replaces
 		return !isOwn || l.ID >= b.ID || !l.HasFiles()
 	})
 	slices.SortFunc(listed, func(x, y snapshot.Listing) int { return strings.Compare(y.ID, x.ID) })
+
 	for i, l := range listed {
 		if i >= searchedForKeys && !l.IsHeld() {
 			continue

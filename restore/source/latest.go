@@ -11,36 +11,44 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// LatestPolicy decides whether a command may take a [Choice] for "latest" or "now", so that it never uses old data in silence.
+// LatestPolicy decides whether a command may use a [Choice] as "latest" or "now". It keeps commands from silently using old
+// data.
 type LatestPolicy struct {
 	Stores *Stores
+
 	// Live returns the status of the live cluster, or nil if the cluster does not answer.
 	Live func(context.Context) *pb.StatusResponse
-	Log  *slog.Logger
+
+	Log *slog.Logger
 
 	// ForRestore means that the command restores, or previews a restore. Such a command gets more warnings.
 	ForRestore bool
-	// Strict means that the choice is the data to restore. Only then can the choice be ambiguous.
+
+	// Strict means that the command restores the data of the choice. Check reports an [Ambiguity] only if Strict is set.
 	Strict bool
 
 	// LineageGiven means that the user has selected the lineage.
 	LineageGiven bool
+
 	// NameGiven means that the user has selected the cluster name, so other names are not searched.
 	NameGiven bool
-	// NameConfigured means that the name comes from a configuration, so another name causes only a warning.
+
+	// NameConfigured means that the cluster name comes from a configuration file. Newer backups under another name then
+	// cause only a warning.
 	NameConfigured bool
 }
 
-// Ambiguity names newer backups that the user probably wants instead of a choice. At most one field is set.
+// Ambiguity names newer backups that the user probably wants instead of the chosen backup. At most one field is set.
 type Ambiguity struct {
 	// Suspicious is the newest backup, if the cluster has taken only suspicious backups for more than a day.
 	Suspicious *snapshot.Backup
+
 	// OtherName is the name under which the backups of the cluster continue.
 	OtherName *OtherName
 }
 
-// Check returns the ambiguity that the user must settle. If the choice may be taken, Check logs the other candidates, and returns
-// the zero value.
+// Check returns an ambiguity that the user must resolve before the choice is used. If the choice is unambiguous, Check logs
+// the other candidates and returns the zero value.
 func (p LatestPolicy) Check(ctx context.Context, choice *Choice) Ambiguity {
 	newer := choice.Outlived()
 	if newer != nil && p.Strict && !p.isOfAnother(ctx, choice, newer) {
@@ -64,7 +72,7 @@ func (p LatestPolicy) findNewerName(ctx context.Context, choice *Choice) *OtherN
 		return nil
 	}
 
-	stores := *p.Stores // a store that is slow to list is still good for the restore
+	stores := *p.Stores // a copy, so that a slow listing does not exclude a store from the restore
 	found, _ := Read(ctx, &stores, func(ctx context.Context, s Store) (*OtherName, error) {
 		return FindOtherName(ctx, p.Log, s.Catalog, choice.Backup), nil
 	})
@@ -77,7 +85,7 @@ func (p LatestPolicy) findNewerName(ctx context.Context, choice *Choice) *OtherN
 	return nil
 }
 
-// logCandidates names the other backups that the user may want, each of them once.
+// logCandidates logs the other backups that the user may want. No backup is logged twice.
 func (p LatestPolicy) logCandidates(ctx context.Context, choice *Choice) {
 	var named *snapshot.Backup
 	if !p.LineageGiven {
@@ -99,22 +107,25 @@ func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other
 	if other == nil {
 		return
 	}
+
 	level, age := slog.LevelInfo, "older"
 	if other.Started.After(choice.Backup.Started) {
 		level, age = slog.LevelWarn, "NEWER"
 	} else if p.ForRestore {
 		level = slog.LevelWarn
 	}
+
 	p.Log.Log(ctx, level, "not using another lineage (cluster history), whose last backup is "+age,
 		"lineage", other.Cluster.Name+"/"+other.Cluster.Lineage, "newest", other.ID, "from", other.Writer())
 }
 
-// warnOfAlternatives logs one line for each kind.
+// warnOfAlternatives logs one warning for found.Higher and one for found.Moved, if they are set.
 func (p LatestPolicy) warnOfAlternatives(found Alternatives) {
 	if found.Higher != "" {
 		p.Log.Warn("not using a backup with a HIGHER revision, because its date is earlier: a clock was wrong",
 			"id", found.Higher, "hint", "to use the newest data, give that id")
 	}
+
 	var moved []string
 	for _, b := range found.Moved {
 		moved = append(moved, b.ID+" from "+b.Writer())
@@ -125,15 +136,17 @@ func (p LatestPolicy) warnOfAlternatives(found Alternatives) {
 	}
 }
 
-// isOfAnother reports whether the live cluster continues the choice, and so has not taken a backup of another lineage.
+// isOfAnother reports whether b was taken from another cluster. That is the case if the live cluster continues the chosen
+// lineage, and b belongs to a different lineage.
 func (p LatestPolicy) isOfAnother(ctx context.Context, choice *Choice, b *snapshot.Backup) bool {
 	if b.Cluster.Lineage == choice.Backup.Cluster.Lineage {
 		return false
 	}
+
 	status := p.Live(ctx)
 	if status == nil {
 		return false
 	}
-	continues, _ := choice.Catalog.SameLife(ctx, choice.Backup, status) // in doubt, the user is asked
+	continues, _ := choice.Catalog.SameLife(ctx, choice.Backup, status) // after an error, the user has to choose
 	return continues
 }

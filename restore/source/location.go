@@ -8,14 +8,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// A Location says where a path lies in the layout of a store; see docs/store-format.md.
+// A Location is a path, split according to the layout of a store. See docs/store-format.md.
 type Location struct {
 	Store            string // the absolute path of the store, in its bucket or file system
 	Cluster, Lineage string
-	ID               string // of a backup; "" if the path does not lead into one
+	ID               string // the backup's ID, or "" if the path is not inside a backup
 }
 
-// Locate splits a path that leads to the directory of a lineage, or into it. It judges only the names in the path.
+// Locate splits the path of a lineage's directory, or of anything below that directory. It parses the path, and does not
+// access a store.
 func Locate(name string) (Location, bool) {
 	parts := strings.Split(strings.Trim(name, "/"), "/")
 

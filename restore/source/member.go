@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/foreign"
 )
 
-// MemberDir returns the directory of the member whose db a file is, if its WAL is there, too: the db lacks the newest writes,
-// which are only in the WAL. In a packed file, the directory is that in the archive.
+// MemberDir returns the member directory that contains the source file, if that directory also has a WAL. Such a db file
+// lacks the newest writes, which are only in the WAL. For a packed file, dir is a path inside the archive.
 func (s *Source) MemberDir(ctx context.Context) (dir string, packed bool) {
 	if s.file == nil {
 		return "", false
@@ -17,6 +17,7 @@ func (s *Source) MemberDir(ctx context.Context) (dir string, packed bool) {
 	if s.file.packed {
 		return s.file.packedMember(ctx), true
 	}
+
 	name, err := filepath.Abs(s.Name)
 	if err != nil {
 		return "", false
@@ -29,12 +30,15 @@ func (s *Source) MemberDir(ctx context.Context) (dir string, packed bool) {
 	return dir, false
 }
 
+// packedMember returns the path of the member directory inside a packed file, or "".
 func (s *file) packedMember(ctx context.Context) string {
 	f, err := s.open()
 	if err != nil {
 		return ""
 	}
 	defer f.close()
-	dir, _ := foreign.MemberDir(ctx, f.content, f.size, s.identities) // the file was unpacked before
+
+	// The error can be ignored, because the file has already been unpacked once.
+	dir, _ := foreign.MemberDir(ctx, f.content, f.size, s.identities)
 	return dir
 }

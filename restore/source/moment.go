@@ -11,12 +11,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// checkMoment is the name of the check that a snapshot could be cut at a moment of its history.
+// checkMoment names the check that rolls a snapshot back to an earlier moment.
 const checkMoment = "moment"
 
-// cut returns the verified snapshot in as it was at the moment of s, and closes in.
+// cut rolls a verified snapshot back to s.Moment, and returns the result. It closes the original snapshot.
 func (s *Source) cut(ctx context.Context, in *Opened, dir string) (*Opened, error) {
 	defer in.Close()
+
 	start := s.now()
 	out, err := s.rewrite(ctx, restore.FileInput(in.Plain, in.Size), dir)
 	if err != nil {
@@ -26,6 +27,7 @@ func (s *Source) cut(ctx context.Context, in *Opened, dir string) (*Opened, erro
 		out.Checks = append(in.Checks, out.Checks...)
 		return out, nil
 	}
+
 	r := out.Report
 	out.Checks = append(in.Checks, snapshot.Check{
 		Name: checkMoment, Verdict: snapshot.Match, Seconds: s.now().Sub(start).Seconds(),
@@ -34,7 +36,7 @@ func (s *Source) cut(ctx context.Context, in *Opened, dir string) (*Opened, erro
 	return out, nil
 }
 
-// rewrite returns the snapshot of an input at the moment of s, in a temporary file in dir.
+// rewrite writes the input, rolled back to s.Moment, to a temporary snapshot in dir. It then verifies that snapshot.
 func (s *Source) rewrite(ctx context.Context, in restore.Input, dir string) (*Opened, error) {
 	if dir == "" {
 		dir = os.TempDir()
@@ -43,6 +45,7 @@ func (s *Source) rewrite(ctx context.Context, in restore.Input, dir string) (*Op
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := restore.CutSnapshot(ctx, in, s.Moment, dir, spool); err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}

@@ -10,19 +10,19 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Limits of a search, which may run in a bucket or a file system that is full of other things.
+// These limits keep the search short in a bucket or file system that holds many unrelated files.
 const (
-	maxNearby  = 5    // results
-	maxEntries = 1000 // of one directory: one request to S3
-	maxWide    = 100  // directories that are entered beside a store, and below it
-	maxNarrow  = 10   // directories that are entered at each deeper level
+	maxNearby  = 5    // locations in the result
+	maxEntries = 1000 // entries read per directory, which is one S3 request
+	maxWide    = 100  // directories entered at the first level of a walk
+	maxNarrow  = 10   // directories entered at each deeper level
 )
 
-// Nearby returns where the backups are if the path of a store is slightly wrong: it is up to two levels too short, one level too
-// long, or it leads into a store. It returns nothing if the store at dir has backups itself.
+// Nearby finds the backups if the path of a store is slightly wrong. The path may be up to two levels too short, be one
+// level too long, or point inside a store. Nearby returns nil if the store at dir has backups itself.
 //
-// dir is absolute, and open opens the store at another path in the same bucket or file system. The search only reads. It
-// skips whatever cannot be listed, and returns what it has found when ctx ends.
+// dir must be absolute. open opens a store at another path in the same bucket or file system. The search only reads, and
+// skips directories that cannot be listed. When ctx ends, Nearby returns the locations that it has found so far.
 func Nearby(ctx context.Context, dir string, open func(ctx context.Context, dir string) (storage.Store, error)) []Location {
 	s := &search{open: open}
 	dir = path.Clean(dir)
@@ -50,7 +50,7 @@ type search struct {
 	found []Location // at most one for each cluster of a store
 }
 
-// walkFrom checks the directories below root. widths has, for each level, how many directories are entered.
+// walkFrom searches the directories below root. widths[i] is the maximum number of subdirectories to enter at depth i.
 func (s *search) walkFrom(ctx context.Context, root string, widths ...int) {
 	store, err := s.open(ctx, root)
 	if err == nil {
@@ -83,7 +83,7 @@ func (s *search) isOver(ctx context.Context) bool {
 	return len(s.found) == maxNearby || ctx.Err() != nil
 }
 
-// check adds the location of a path, if that leads to a lineage with backups.
+// check adds the location of a path to s.found, if the path leads to a lineage that has backups.
 func (s *search) check(ctx context.Context, name string) {
 	l, ok := Locate(name)
 	isKnown := slices.ContainsFunc(s.found, func(f Location) bool { return f.Store == l.Store && f.Cluster == l.Cluster })
@@ -106,7 +106,8 @@ func (s *search) check(ctx context.Context, name string) {
 	s.found = append(s.found, l)
 }
 
-// subdirectories returns those among the first entries of a directory, as far as it can be listed.
+// subdirectories returns the directories among the first maxEntries entries of dir. After an error, it returns a partial
+// result.
 func subdirectories(ctx context.Context, store storage.Store, dir string) (dirs []string) {
 	entries := 0
 	for name, err := range storage.ListDir(ctx, store, dir) {

@@ -11,18 +11,21 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// OtherName is a second name under which a store has backups that continue those of a cluster. Either a configuration has begun to
-// apply to a cron line, or a copy of the cluster has its own name.
+// OtherName is a second cluster name in a store, whose backups continue the history of a cluster. This happens when a cron
+// job starts to take the name from a configuration file, or when a copy of the cluster has its own name.
 type OtherName struct {
 	Name   string
-	Newest *snapshot.Backup // trusted
-	// HasMoved means that the name is the successor: it began after the last backup under the first name, with the same addresses. A
-	// single backup counts only after a day.
+	Newest *snapshot.Backup // the newest trusted backup under Name
+
+	// HasMoved means that Name has replaced the original name: its backups began after the last backup under the original
+	// name, and the members have the same addresses. If Name has only one backup, the gap must be longer than a day.
 	HasMoved bool
 }
 
-// FindOtherName returns a name that continues the history of b with newer backups, or nil. It prefers a successor. It needs one
-// request for each name, and lists only the lineages with the cluster id of b. It logs an error of the store.
+// FindOtherName returns another cluster name whose newer backups continue the history of b, or nil. It prefers a name with
+// HasMoved set. Errors of the store are only logged.
+//
+// The search costs one request for each name, and lists only the lineages that have the cluster ID of b.
 func FindOtherName(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, b *snapshot.Backup) *OtherName {
 	other, err := findOtherName(ctx, catalog, b)
 	if err != nil { // credentials may be limited to one name
@@ -31,7 +34,8 @@ func FindOtherName(ctx context.Context, log *slog.Logger, catalog *snapshot.Cata
 	return other
 }
 
-// WarnOfOtherName logs that the command ignores a name. The flag that selects the name is appended to advice.
+// WarnOfOtherName warns that the command ignores the backups under another name. The hint is advice, followed by the
+// --cluster flag that selects that name.
 func WarnOfOtherName(log *slog.Logger, other *OtherName, advice string) {
 	log.Warn("ignoring newer backups under the name "+other.Name+", which come from this cluster or a copy of it",
 		"newest", other.Newest.ID, "hint", advice+" --cluster "+text.Quote(other.Name))
@@ -46,6 +50,7 @@ func findOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.B
 		if err != nil {
 			return first, err
 		}
+
 		if found != nil && found.HasMoved {
 			return found, nil
 		}
@@ -54,26 +59,30 @@ func findOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.B
 	return first, listErr
 }
 
-// compareName returns nil if the lineages of a catalog do not continue b, or belong to a copy that has run beside its cluster.
+// compareName checks whether the given lineages of another cluster name continue b. It returns nil if they do not, or if
+// they belong to a copy that ran at the same time as b's cluster.
 func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string, b *snapshot.Backup) (*OtherName, error) {
 	heir, wroteBefore, err := findHeir(ctx, *other, lineages, b)
 	if heir == nil || err != nil {
 		return nil, err
 	}
+
 	isElsewhere := heir.HasOtherAddresses(b.Manifest)
 	if wroteBefore && isElsewhere {
 		return nil, nil
 	}
+
 	found, err := other.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}) // the cluster may have been restored since
 	if err != nil {
 		return nil, err
 	}
+
 	goesOn := found.Backup.ID != heir.ID || found.Backup.Started.Sub(b.Started) > maxSkipped
 	return &OtherName{other.Cluster, found.Backup, goesOn && !wroteBefore && !isElsewhere}, nil
 }
 
-// findHeir returns a newer backup that follows b, or nil. It reads the first candidate of each lineage. wroteBefore means that one
-// of the lineages is older than b.
+// findHeir returns a newer backup that continues the history of b, or nil. In each lineage, it reads only the first backup
+// after b. wroteBefore reports whether any of the lineages started before b.
 func findHeir(
 	ctx context.Context, other snapshot.Catalog, lineages []string, b *snapshot.Backup,
 ) (heir *snapshot.Backup, wroteBefore bool, _ error) {
@@ -82,16 +91,18 @@ func findHeir(
 		if err != nil {
 			return nil, false, err
 		}
+
 		i := slices.IndexFunc(listed, func(l snapshot.Listing) bool { return l.ID > b.ID })
 		wroteBefore = wroteBefore || len(listed) > 0 && i != 0
 		if i < 0 {
 			continue
 		}
+
 		next, err := other.Read(ctx, listed[i])
 		if err != nil {
 			return nil, false, err
 		}
-		if next.Origin != nil && next.Origin.Since.Before(b.Started) { // its first backups were pruned
+		if next.Origin != nil && next.Origin.Since.Before(b.Started) { // the lineage's first backups were pruned
 			wroteBefore = true
 		}
 		if heir == nil && next.Follows(b.Manifest) {

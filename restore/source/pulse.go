@@ -9,39 +9,48 @@ import (
 )
 
 const (
-	// PulseGap is the minute between two segments of an idle cluster, and the time for one to reach the store.
-	PulseGap   = time.Minute + pulseDelay
+	// PulseGap is the longest expected time between two signs of life in the change log. An idle cluster produces one
+	// segment a minute, and the segment needs some time to reach the store.
+	PulseGap = time.Minute + pulseDelay
+
+	// pulseDelay is the time that a segment or a backup may take to reach the store.
 	pulseDelay = 15 * time.Second
 )
 
-// A Pulse is the last sign of life that a cluster has left in its stores. A backup and a capture both need a quorum.
+// A Pulse is the last sign of life that a cluster has left in its stores: a backup, or a captured change. Both prove that
+// the cluster had a quorum.
 type Pulse struct {
-	Cluster  string // its id in hex
+	Cluster  string // the cluster ID, in hex
 	Revision int64
 	End      string    // see [Choice.End]
-	Time     time.Time // by the clock of the writer
-	Due      time.Time // a cluster that serves leaves the next one by then; zero: not known
+	Time     time.Time // according to the clock of the host that wrote it
+	Due      time.Time // when a healthy cluster leaves its next sign of life at the latest; zero if unknown
 }
 
-// Pulse returns the end of the newest backup and its changes. Without a capture, the daemons' records say when a backup is due.
+// Pulse returns the cluster's last sign of life. If no changes are captured, the due time is derived from the job records
+// of the daemons.
 func (s *Stores) Pulse(ctx context.Context) (Pulse, error) {
 	c, err := s.Choose(ctx, Query{Ref: Now, Unattended: true})
 	if err != nil {
 		return Pulse{}, err
 	}
+
 	p := Pulse{Cluster: c.Backup.Cluster.ID, Revision: c.Revision, End: c.End(), Time: c.Backup.Started}
 	if c.History != nil && len(c.History.Periods()) > 0 {
 		p.Time = c.History.Complete()
 		p.Due = p.Time.Add(PulseGap)
 		return p, nil
 	}
-	if runs, _ := c.Catalog.JobRecords(ctx, "snapshot"); len(runs) > 1 { // credentials may not allow that
+
+	// The error is ignored, because the credentials may not allow reading job records.
+	if runs, _ := c.Catalog.JobRecords(ctx, "snapshot"); len(runs) > 1 {
 		p.Due = c.Backup.Finished.Add(runs[len(runs)-1].Slot.Sub(runs[len(runs)-2].Slot) + pulseDelay)
 	}
 	return p, nil
 }
 
-// End returns the value of recover --at that means the newest state: a time, or the id of a backup without later changes.
+// End returns the value for recover --at that selects the newest state. The value is a time, or the backup's ID if no later
+// changes were captured.
 func (c *Choice) End() string {
 	if c.Revision <= c.Backup.Revision || c.Until.IsZero() {
 		return c.Backup.ID
@@ -49,13 +58,16 @@ func (c *Choice) End() string {
 	return c.Until.UTC().Format(time.RFC3339Nano)
 }
 
-// HasBranched reports whether the cluster was reverted, and has gone on in a suspicious lineage since the end of this choice. By then
-// it may have a higher revision again. As in package snapshot, a lineage with less than half of the revisions began on an empty disk.
+// HasBranched reports whether the cluster was reverted to an older state, and has continued in a suspicious lineage after
+// c.Until. The cluster's revision may since have risen above the chosen revision again.
+//
+// A lineage with less than half of the revisions does not count. As in package snapshot, it is assumed to have started on
+// an empty disk.
 func (c *Choice) HasBranched() bool {
 	own := c.Backup
 	return slices.ContainsFunc(c.Later, func(b *snapshot.Backup) bool {
 		isBranch := !b.Trusted() && b.Cluster.ID == own.Cluster.ID && b.Cluster.Lineage != own.Cluster.Lineage
-		isBranch = isBranch && !b.IsRivalOf(own) // a clone has the same id
+		isBranch = isBranch && !b.IsRivalOf(own) // a clone has the same cluster ID
 		return isBranch && b.Revision >= own.Revision/2 && b.Started.After(c.Until)
 	})
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// HighestRevision returns the highest revision of all backups of the cluster, whatever their lineage and their store. It needs a
-// source from [Choice.Source].
+// HighestRevision returns the highest revision of the cluster's backups, across all lineages and stores. s must come from
+// [Choice.Source].
 func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
 	for _, r := range ask(ctx, s.Choice.stores, func(ctx context.Context, store Store) ([]snapshot.Listing, error) {
 		all := *store.Catalog
 		all.Lineage = ""
 		return all.Index(ctx)
 	}) {
-		if r.err != nil { // it has just answered, so the user was not warned of it
+		if r.err != nil { // do not skip the store, because the user has not been warned about it
 			return 0, fmt.Errorf("cannot determine the cluster's highest revision: %w", r.err)
 		}
 		highest = max(highest, snapshot.HighestRevision(r.value))
@@ -23,16 +23,16 @@ func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
 	return highest, nil
 }
 
-// LastRevision returns where a backup ends, with the changes that are applied to it.
+// LastRevision returns the last revision of the backup, including any changes that are replayed onto it.
 func (s *Source) LastRevision() int64 { return max(s.Backup.Period().Last, s.LogRevision()) }
 
-// Continued returns the same backup with all changes after it, from the store that has the most of them.
+// Continued returns the same backup together with all later changes. It uses the store whose change log reaches furthest.
 func (c *Choice) Continued(ctx context.Context) (*Choice, error) {
 	stores := *c.stores
 	return stores.Choose(ctx, Query{Ref: Now, Unattended: true, base: c.Backup.ID})
 }
 
-// Fork returns the newest backup of all stores if it belongs to another lineage than History, or nil.
+// Fork returns the newest backup of all stores if that backup is not in the lineage of c.History. Otherwise it returns nil.
 func (c *Choice) Fork() *snapshot.Backup {
 	if c.History == nil {
 		return nil

@@ -24,11 +24,12 @@ type SalvageSources struct {
 	SpoolDir string
 	Log      *slog.Logger
 	Now      func() time.Time
+
 	// NewProgress is called for each download of a backup.
 	NewProgress func(what string) func(done, total int64)
 
 	files  []salvage.Snapshot
-	stores *Stores // nil without a backup
+	stores *Stores // nil if the stores have no backup
 	opened []io.Closer
 }
 
@@ -44,8 +45,8 @@ func (s *SalvageSources) AddFile(ctx context.Context, name string, identities fu
 	return err
 }
 
-// UseStores makes the backups in the stores available, and returns the newest trusted backup, or nil.
-// A store without backups is not an error: it may be there only to receive the result.
+// UseStores makes the backups in the stores available, and returns the newest trusted backup, or nil. A store without
+// backups is not an error, because the user may have named it only to receive the result.
 func (s *SalvageSources) UseStores(ctx context.Context, stores *Stores) (*snapshot.Backup, error) {
 	choice, err := stores.Choose(ctx, Query{Ref: snapshot.Latest, Unattended: true, AnyLineage: true})
 	if errors.Is(err, fail.ErrUsage) && len(stores.Failed) == 0 {
@@ -68,13 +69,17 @@ func (s *SalvageSources) Close() (err error) {
 	return err
 }
 
+// open verifies a snapshot, and keeps it open until Close.
 func (s *SalvageSources) open(ctx context.Context, src *Source) (salvage.Snapshot, error) {
 	in, err := src.Verify(ctx, s.SpoolDir)
 	if err != nil {
 		return salvage.Snapshot{}, err
 	}
 	s.opened = append(s.opened, in)
-	if in.DB == nil || src.Backup != nil { // the pages of a damaged file can help, but a store may have been tampered with
+
+	// A damaged file is accepted, because its intact pages can help. A backup must pass the checks, because someone may
+	// have tampered with the store.
+	if in.DB == nil || src.Backup != nil {
 		err = in.Readable()
 		if err == nil {
 			err = in.Checks.ContentErr()
@@ -83,10 +88,12 @@ func (s *SalvageSources) open(ctx context.Context, src *Source) (salvage.Snapsho
 	if err != nil {
 		return salvage.Snapshot{}, fmt.Errorf("%s: %w", src.Name, err)
 	}
+
 	return salvage.Snapshot{Name: src.Name, Data: in.Plain, Size: in.Size}, nil
 }
 
-// maxSalvageBackups limits the downloads from a store. An older backup helps only if the newer ones are damaged, or of another history.
+// maxSalvageBackups is the maximum number of backups to download from one store. An older backup helps only if the newer
+// backups are damaged or belong to another history.
 const maxSalvageBackups = 3
 
 // Snapshots yields the files, and then the backups of a cluster. It downloads a backup only when the caller asks for it.
@@ -97,6 +104,7 @@ func (s *SalvageSources) Snapshots(ctx context.Context, cluster uint64) iter.Seq
 				return
 			}
 		}
+
 		for b := range s.backups(ctx, cluster) {
 			b.Catalog.Progress = s.NewProgress("fetch")
 			opened, err := s.open(ctx, b)
@@ -111,21 +119,26 @@ func (s *SalvageSources) Snapshots(ctx context.Context, cluster uint64) iter.Seq
 	}
 }
 
-// backups returns the newest trusted backups with a cluster id, or with any if that is 0. Each copy counts, since one can be damaged.
+// backups yields the newest trusted backups that have the given cluster ID. An ID of 0 matches every cluster. A backup is
+// yielded once for each store, because one copy may be damaged.
 func (s *SalvageSources) backups(ctx context.Context, cluster uint64) iter.Seq[*Source] {
 	return func(yield func(*Source) bool) {
-		tried := make(map[string][]string) // ids by store
+		tried := make(map[string][]string) // backup IDs, keyed by store URL
 		skip := func(store Store, l snapshot.Listing) bool {
 			isOther := cluster != 0 && !strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", cluster))
 			return isOther || len(tried[store.URL]) == maxSalvageBackups || slices.Contains(tried[store.URL], l.ID)
 		}
+
 		for s.stores != nil {
 			failed := len(s.stores.Failed)
 			choice, err := s.stores.Choose(ctx, Query{Ref: snapshot.Latest, Unattended: true, Skip: skip})
 			WarnOfPassed(s.Log, s.stores.Failed[failed:])
-			if _, isShared := errors.AsType[*snapshot.LineagesError](err); isShared { // a clone has other values at the same revisions
+
+			// Do not guess among several lineages, because a clone has different values at the same revisions.
+			if _, isShared := errors.AsType[*snapshot.LineagesError](err); isShared {
 				s.Log.Warn("no backup is used", "error", err, "hint", "add --cluster NAME/LINEAGE")
 			}
+
 			if err != nil || !yield(choice.Source(s.Now)) {
 				return
 			}

@@ -8,10 +8,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// maxSkipped is the time in which an operator notices a real loss of data. A cluster that runs on for longer is probably wanted.
+// maxSkipped is how long an operator may take to notice a real loss of data. If a cluster keeps producing suspicious
+// backups for longer, its state is probably intended.
 const maxSkipped = 24 * time.Hour
 
-// Outlived returns the newest suspicious backup that the choice skips, if such backups span more than a day. Otherwise it returns nil.
+// Outlived returns the newest suspicious backup that the choice skips, if the skipped suspicious backups span more than a
+// day. Otherwise it returns nil.
 func (c *Choice) Outlived() *snapshot.Backup {
 	skipped := slices.DeleteFunc(append(slices.Clone(c.Later), c.Fork()), func(b *snapshot.Backup) bool {
 		if b == nil || b.Trusted() {
@@ -23,6 +25,7 @@ func (c *Choice) Outlived() *snapshot.Backup {
 	if len(skipped) == 0 {
 		return nil
 	}
+
 	newest := skipped[len(skipped)-1]
 	if newest.Started.Sub(suspiciousSince(skipped[0], c.Backup)) <= maxSkipped {
 		return nil
@@ -30,8 +33,9 @@ func (c *Choice) Outlived() *snapshot.Backup {
 	return newest
 }
 
-// suspiciousSince returns when the first backup after a trusted one was taken, which may have been pruned. oldest is the first that
-// is left. If that does not show the time, it returns the earliest possible one.
+// suspiciousSince returns the time of the first suspicious backup after the trusted backup. That first backup may have been
+// pruned, so the time is derived from the oldest suspicious backup that remains. If the time is unknown, the result is the
+// start of the trusted backup.
 func suspiciousSince(oldest, trusted *snapshot.Backup) time.Time {
 	switch o := oldest.Origin; {
 	case o == nil:
@@ -47,22 +51,29 @@ func suspiciousSince(oldest, trusted *snapshot.Backup) time.Time {
 func (c *Choice) OtherLineage(ctx context.Context) *snapshot.Backup {
 	all := *c.Catalog
 	all.Lineage = ""
+
 	isOwn := func(l snapshot.Listing) bool { return l.Lineage == c.Backup.Cluster.Lineage }
 	found, _ := all.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOwn})
 	return found.Backup
 }
 
-// Alternatives are the backups that a person may want although the choice has a later date.
+// Alternatives are older backups that the user may prefer to the chosen backup.
 type Alternatives struct {
-	Higher string             // id of a backup of the same lineage with a higher revision, from a clock that fell back; may be ""
-	Moved  []*snapshot.Backup // see [snapshot.Catalog.BeforeMoves]
+	// Higher is the ID of a backup in the same lineage that has an earlier date but a higher revision, or "". Such a backup
+	// exists if a clock was set back.
+	Higher string
+
+	// Moved lists the last backups from before the members' addresses changed. See [snapshot.Catalog.BeforeMoves].
+	Moved []*snapshot.Backup
 }
 
-// Alternatives returns none if the store fails: the restore does not depend on them.
+// Alternatives returns the older backups that the user may prefer. It ignores errors of the store, because the restore does
+// not depend on the result.
 func (c *Choice) Alternatives(ctx context.Context) (found Alternatives) {
 	all := *c.Catalog
 	all.Lineage = ""
 	listed, _ := all.Index(ctx)
+
 	highest := c.Revision
 	for _, l := range listed {
 		began, _ := l.Began()
@@ -71,6 +82,7 @@ func (c *Choice) Alternatives(ctx context.Context) (found Alternatives) {
 			found.Higher, highest = l.ID, revision
 		}
 	}
+
 	found.Moved = all.BeforeMoves(ctx, listed, c.Backup)
 	return found
 }

@@ -1,8 +1,10 @@
-// Package source reads the snapshot that a user names: a file or an object, which another tool may have packed, a backup
-// in a store, or a backup with later changes. What is done with it does not depend on where it comes from.
-// [Stores.Choose] decides which backup and which changes a name means, for every command.
+// Package source reads the snapshot that a user names. The snapshot can be a file, an object in a bucket, a backup in a
+// store, or a backup with later changes. Files and objects may have been packed by another tool. Callers handle all of
+// these in the same way.
 //
-// It is not offered to other programs: see docs/testing.md.
+// Every command uses [Stores.Choose] to resolve a name to a backup and its changes.
+//
+// The package is not offered to other programs: see docs/testing.md.
 package source
 
 import (
@@ -19,23 +21,23 @@ import (
 
 // A Source is a snapshot in a file or in a store.
 type Source struct {
-	Name    string // the file, the URL of the object, or the id of the backup
+	Name    string // the file name, the object's URL, or the backup's ID
 	Backup  *snapshot.Backup
-	Catalog *snapshot.Catalog // of the backup
-	Choice  *Choice           // that has led to the backup; may be nil
+	Catalog *snapshot.Catalog // the catalog that contains Backup
+	Choice  *Choice           // the choice that selected Backup, or nil
 
-	// Moment cuts the snapshot that Verify returns at an earlier revision. It may be nil.
+	// Moment, if set, makes Verify roll the snapshot back to an earlier revision.
 	Moment restore.Moment
 
-	// Replayed is set once a source with changes of a log has built its db.
+	// Replayed is set after the change log has been replayed. It stays nil if the source uses no change log.
 	Replayed *replay.State
 
 	file    *file    // nil for a backup
-	changes *changes // nil for a snapshot as it is
+	changes *changes // nil if no change log is replayed
 	now     func() time.Time
 }
 
-// FromBackup returns the source of a backup.
+// FromBackup returns a Source for a backup in a store.
 func FromBackup(catalog *snapshot.Catalog, b *snapshot.Backup, now func() time.Time) *Source {
 	return &Source{Name: b.ID, Backup: b, Catalog: catalog, now: now}
 }
@@ -44,7 +46,7 @@ func FromBackup(catalog *snapshot.Catalog, b *snapshot.Backup, now func() time.T
 type Opened struct {
 	*snapshot.Verification
 	Plain io.ReaderAt // nil if the snapshot cannot be decrypted or unpacked
-	Size  int64       // of Plain in bytes
+	Size  int64       // the size of Plain in bytes
 
 	close func() error
 }
@@ -57,12 +59,13 @@ func (o *Opened) Close() error {
 	return o.close()
 }
 
-// Verify runs all checks and returns the open snapshot. spoolDir is for a temporary file as large as the db, and for two
-// of them with a Moment.
+// Verify runs all checks and returns the open snapshot. spoolDir needs room for one temporary file as large as the db, or
+// for two such files if s.Moment is set.
 func (s *Source) Verify(ctx context.Context, spoolDir string) (*Opened, error) {
 	if s.changes != nil {
 		return s.verifyChanges(ctx, spoolDir)
 	}
+
 	in, err := s.verify(ctx, spoolDir)
 	if err != nil || s.Moment == nil || in.Plain == nil || in.Checks.ContentErr() != nil {
 		return in, err
@@ -74,6 +77,7 @@ func (s *Source) verify(ctx context.Context, spoolDir string) (*Opened, error) {
 	if s.file != nil {
 		return s.file.verify(ctx, spoolDir, s.now)
 	}
+
 	v, spool, err := s.Catalog.VerifyBackup(ctx, s.Backup, spoolDir, s.now)
 	if err != nil || spool == nil {
 		return &Opened{Verification: v}, err
@@ -81,12 +85,13 @@ func (s *Source) verify(ctx context.Context, spoolDir string) (*Opened, error) {
 	return &Opened{Verification: v, Plain: spool, Size: spool.Size(), close: spool.Close}, nil
 }
 
-// Input returns the snapshot as the input of a restore. report gets the bytes of a file; a catalog has a
-// function of its own for that.
+// Input returns the snapshot as the input of a restore. report receives the progress of reading a file. A backup reports
+// its progress through the catalog instead.
 func (s *Source) Input(ctx context.Context, report progress.Report) (restore.Input, error) {
 	if s.changes != nil {
 		return s.changesInput(), nil
 	}
+
 	if s.file == nil {
 		return restore.Input{
 			Size:     s.Backup.DB.Size + dbfile.DigestSize,
@@ -94,6 +99,7 @@ func (s *Source) Input(ctx context.Context, report progress.Report) (restore.Inp
 			Write:    func(ctx context.Context, w io.Writer) error { return s.Catalog.Fetch(ctx, s.Backup, w) },
 		}, nil
 	}
+
 	size, err := s.file.size(ctx)
 	if err != nil {
 		return restore.Input{}, err
@@ -103,8 +109,8 @@ func (s *Source) Input(ctx context.Context, report progress.Report) (restore.Inp
 	}}, nil
 }
 
-// HasKubernetes reports whether the snapshot is known to have data of Kubernetes. Of a file it reads only the oldest
-// records. A packed one is known after [Source.Input].
+// HasKubernetes reports whether the snapshot is known to contain Kubernetes data. For a file, it reads only the oldest
+// records. For a packed file, call [Source.Input] first.
 func (s *Source) HasKubernetes(ctx context.Context) bool {
 	if s.file != nil {
 		return s.file.hasKubernetes(ctx)
@@ -112,10 +118,11 @@ func (s *Source) HasKubernetes(ctx context.Context) bool {
 	return s.Backup != nil && s.Backup.Values.HasKubernetes()
 }
 
-// IsBackup reports whether the source is a backup as it is stored: not cut, and without changes of a log.
+// IsBackup reports whether the source is an unmodified backup, with no rollback and no replayed changes.
 func (s *Source) IsBackup() bool { return s.Backup != nil && s.Moment == nil && s.changes == nil }
 
-// Record stores the report of a backup, and returns the error of failed checks. Other sources have no reports.
+// Record stores the report next to the backup, and returns an error if a check has failed. It stores nothing unless the
+// source is an unmodified backup.
 func (s *Source) Record(ctx context.Context, r snapshot.Report) error {
 	if !s.IsBackup() {
 		return r.Checks.Err()

@@ -17,19 +17,27 @@ import (
 )
 
 const (
-	// patience is how long a store may be silent after another one has answered. It allows for the retries of a request.
+	// patience is how long a store may stay unresponsive after another store has answered. It leaves time to retry a
+	// request.
 	patience = 20 * time.Second
-	// maxWait limits the wait for a store that is only slow, as a distant one with many backups is.
+
+	// maxWait limits the wait for a store that responds but is slow, such as a distant store with many backups.
 	maxWait = 5 * time.Minute
 )
 
 // Stores are the stores of one cluster. They are read concurrently. A failing or hanging store does not affect the others.
 type Stores struct {
-	Open   []Store  // in the order of the configuration, which decides between equal copies
-	Failed []Passed // they are not asked again
-	// Limit is how long a store may take for each question. With 0, it is given up only if another one has answered.
+	// Open lists the usable stores in the order of the configuration. Among equal copies, the first store wins.
+	Open []Store
+
+	// Failed lists the stores that have failed. They are not queried again.
+	Failed []Passed
+
+	// Limit is how long a store may take for each query. If Limit is 0, a store is abandoned only after another store has
+	// answered.
 	Limit time.Duration
-	Log   *slog.Logger
+
+	Log *slog.Logger
 }
 
 // A Store is an open store.
@@ -38,15 +46,18 @@ type Store struct {
 	Catalog *snapshot.Catalog
 }
 
-// Passed is a store that has failed, or a backup in it that was not chosen although its date is later.
+// Passed describes a store that was skipped because it failed, or a backup that was skipped although it has a later date
+// than the chosen backup.
 type Passed struct {
-	URL string // of the store
-	ID  string // of the backup; "" for the store as a whole
-	// Reason names the backup. It can be [snapshot.ErrUnreadable], [snapshot.ErrMisdated] and [storage.ErrUnavailable].
+	URL string // the store's URL
+	ID  string // the backup's ID, or "" if the whole store was skipped
+
+	// Reason says why the store or backup was skipped, and includes the ID of a backup. It may wrap
+	// [snapshot.ErrUnreadable], [snapshot.ErrMisdated] or [storage.ErrUnavailable].
 	Reason error
 }
 
-// WarnOfPassed warns of each store and each backup that was passed over.
+// WarnOfPassed logs a warning for each skipped store and each skipped backup.
 func WarnOfPassed(log *slog.Logger, passed []Passed) {
 	for _, p := range passed {
 		if p.ID == "" {
@@ -57,11 +68,12 @@ func WarnOfPassed(log *slog.Logger, passed []Passed) {
 	}
 }
 
-// Add opens stores. It returns an error if none could be opened.
+// Add opens the stores at urls. It returns an error if no store could be opened.
 func (s *Stores) Add(ctx context.Context, urls []string, open func(context.Context, string) (*snapshot.Catalog, error)) error {
 	for _, url := range urls {
 		s.Open = append(s.Open, Store{URL: url})
 	}
+
 	var err error
 	s.Open, err = Read(ctx, s, func(ctx context.Context, store Store) (_ Store, err error) {
 		store.Catalog, err = open(ctx, store.URL)
@@ -71,7 +83,7 @@ func (s *Stores) Add(ctx context.Context, urls []string, open func(context.Conte
 }
 
 // Read calls read for each open store, and returns the results in the order of s.Open. It moves the stores that fail to
-// s.Failed, and returns an error if none is left.
+// s.Failed, and returns an error if no store is left.
 func Read[T any](ctx context.Context, s *Stores, read func(context.Context, Store) (T, error)) (results []T, _ error) {
 	var open []Store
 	for i, r := range ask(ctx, s, read) {
@@ -81,6 +93,7 @@ func Read[T any](ctx context.Context, s *Stores, read func(context.Context, Stor
 			open, results = append(open, s.Open[i]), append(results, r.value)
 		}
 	}
+
 	s.Open = open
 	if len(open) == 0 {
 		return nil, joinReasons(s.Failed)
@@ -88,10 +101,12 @@ func Read[T any](ctx context.Context, s *Stores, read func(context.Context, Stor
 	return results, ctx.Err()
 }
 
+// joinReasons combines the reasons for skipping stores into one error.
 func joinReasons(all []Passed) error {
 	if len(all) == 1 {
 		return all[0].Reason
 	}
+
 	var reasons []error
 	for _, p := range all {
 		reasons = append(reasons, p.Reason)
@@ -99,25 +114,32 @@ func joinReasons(all []Passed) error {
 	return cmp.Or(errors.Join(reasons...), fail.Usagef("no store given"))
 }
 
+// A reply holds the return values of a call to one store.
 type reply[T any] struct {
 	value T
 	err   error
 }
 
-// ask calls read for all open stores at the same time. It abandons a call that hangs, as on a dead network file system.
+// ask calls read for all open stores concurrently. It abandons a call that hangs, for example on a dead network file
+// system.
 func ask[T any](ctx context.Context, s *Stores, read func(context.Context, Store) (T, error)) []reply[T] {
-	if len(s.Open) == 1 && s.Limit == 0 { // nothing is gained by abandoning it, and its own error says more
+	// A single store is never abandoned: no other store can answer instead, and its own error is more useful than a
+	// timeout.
+	if len(s.Open) == 1 && s.Limit == 0 {
 		value, err := read(ctx, s.Open[0])
 		return []reply[T]{{value, err}}
 	}
+
 	answered, hasAnswered := context.WithCancel(ctx)
 	defer hasAnswered()
+
 	replies := make([]reply[T], len(s.Open))
 	var asking sync.WaitGroup
 	for i, store := range s.Open {
 		asking.Go(func() {
 			limited, cancel := s.limit(ctx, store, answered.Done())
 			defer cancel()
+
 			value, err := timer.Within(limited, s.Log, 0, func() (T, error) { return read(limited, store) })
 			switch {
 			case err == nil:
@@ -130,18 +152,20 @@ func ask[T any](ctx context.Context, s *Stores, read func(context.Context, Store
 			replies[i] = reply[T]{value, err}
 		})
 	}
+
 	asking.Wait()
 	return replies
 }
 
-// limit returns a context that ends when a store is given up. A slow store may have the newest data, so it gets more time while it
-// answers a small request.
+// limit returns a context that ends when the store should be abandoned. A slow store may have the newest data, so it gets
+// more time as long as it responds to a small probe request.
 func (s *Stores) limit(ctx context.Context, store Store, answered <-chan struct{}) (context.Context, context.CancelFunc) {
 	if s.Limit > 0 {
 		return context.WithTimeout(ctx, s.Limit)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
-	probed := *cmp.Or(store.Catalog, new(snapshot.Catalog)) // a copy, because the question may change it
+	probed := *cmp.Or(store.Catalog, new(snapshot.Catalog)) // a copy, because the query may modify the catalog
 	go func() {
 		defer cancel()
 		<-answered
@@ -154,14 +178,17 @@ func (s *Stores) limit(ctx context.Context, store Store, answered <-chan struct{
 	return ctx, cancel
 }
 
-// responds reports whether a store begins a listing in time. One that is not open yet gets that time, too.
+// responds reports whether a store starts to return a listing in time. For a store that is not open yet, it waits for the
+// same time and returns false.
 func (s *Stores) responds(ctx context.Context, c *snapshot.Catalog) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience/2)
 	defer cancel()
+
 	if c.Store == nil {
 		<-ctx.Done()
 		return false
 	}
+
 	ok, _ := timer.Within(ctx, s.Log, 0, func() (bool, error) {
 		for _, err := range storage.ListDir(ctx, c.Store, c.Cluster+"/") {
 			return err == nil, nil
@@ -171,7 +198,8 @@ func (s *Stores) responds(ctx context.Context, c *snapshot.Catalog) bool {
 	return ok
 }
 
-// Place returns the URL of a store for a message. A URL that was refused can have a secret as its user or in its query.
+// Place returns the URL of a store for use in messages. It removes the user and the query, because these parts of an
+// invalid URL may contain a secret.
 func Place(url string) string {
 	scheme, rest, isURL := strings.Cut(url, "://")
 	if !isURL {
