@@ -18,19 +18,20 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// beside returns a file of a backup under a name that no program reads.
+// beside returns f with a new name in the same directory. No program reads a file with that name.
 func beside(f snapshot.HostFile, id string) snapshot.HostFile {
-	if pod, err := staticpod.Parse(f.Name, f.Data); err == nil && len(pod.Containers) > 0 { // kubelet skips only hidden files
+	if pod, err := staticpod.Parse(f.Name, f.Data); err == nil && len(pod.Containers) > 0 { // kubelet runs every manifest that is not hidden
 		f.Name = path.Join(path.Dir(f.Name), "."+path.Base(f.Name))
 	}
 	f.Name += ".from-" + id
 	return f
 }
 
-// vipIdentity matches the name under which kube-vip takes part in its election. Two nodes with one name would both hold the address.
+// vipIdentity matches the node name that kube-vip uses in its leader election. If two nodes used the same name, both would
+// claim the virtual IP address.
 var vipIdentity = regexp.MustCompile(`(vip_nodename["']?,?\s+value:\s*["']?)[\w.-]+`)
 
-// forThisNode returns the content of a file, without the identity of another node.
+// forThisNode returns the content of f, with the kube-vip node name replaced by the name of this node.
 func forThisNode(f snapshot.HostFile) []byte {
 	name, err := host.NodeName()
 	if err != nil || isOnHost(f) {
@@ -39,21 +40,24 @@ func forThisNode(f snapshot.HostFile) []byte {
 	return vipIdentity.ReplaceAll(f.Data, []byte("${1}"+name))
 }
 
+// isOnHost reports whether f already exists on this host with the same content.
 func isOnHost(f snapshot.HostFile) bool {
 	there, err := textfile.Read(f.Name)
 	return err == nil && bytes.Equal(there, f.Data)
 }
 
-// adaptConfig keeps the settings of another host from taking effect here. Runbooks of earlier versions run the installer right
-// after this command, so the user cannot correct them.
+// adaptConfig changes the installer's configuration files from a backup, so that the settings of another host do not take
+// effect on this host. The user has no chance to correct the files, because the runbooks of earlier versions run the
+// installer right after this command.
 func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id string) (adapted []snapshot.HostFile) {
 	hasOwn := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
 		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })
 	})
+
 	for _, f := range files {
 		switch whole := beside(f, id); {
 		case !p.installer.IsConfig(f.Name) || isOnHost(f):
-		case hasOwn: // even a drop-in would override the addresses of this host
+		case hasOwn: // even a drop-in file would override the addresses of this host
 			f = whole
 			p.log.Warn("this host's "+p.installer.Name+" configuration was not replaced. With --apply, the backed-up file gets "+
 				"another name. Copy the cluster-wide settings, such as the kube-apiserver flags, from that file into this host's "+
@@ -71,19 +75,22 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 	return adapted
 }
 
-// withoutOtherHost removes the server to join from a configuration, and the name and addresses of another node. It removes nothing
-// from an invalid file, which the installer refuses.
+// withoutOtherHost removes the address of the server to join from a configuration. If the configuration belongs to another
+// node, it also removes that node's name and addresses. An invalid file is returned unchanged, because the installer will
+// refuse it.
 func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, removed []string) {
 	var document yaml.Node
 	if yaml.Unmarshal(config, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
 		return config, nil
 	}
+
 	r, mapping := p.installer.Recovery, document.Content[0]
 	pairs := slices.Collect(slices.Chunk(mapping.Content, 2))
 	isSameNode := slices.ContainsFunc(pairs, func(pair []*yaml.Node) bool {
-		address, _, _ := strings.Cut(slices.Concat(pair[1].Content, pair[1:])[0].Value, ",") // the first of a list
+		address, _, _ := strings.Cut(slices.Concat(pair[1].Content, pair[1:])[0].Value, ",") // a list of addresses counts as its first entry
 		return slices.Contains(r.PeerAddress, pair[0].Value) && host.IsNamed(ctx, address)
 	})
+
 	mapping.Content = nil
 	for _, pair := range pairs {
 		if key := strings.TrimSuffix(pair[0].Value, "+"); slices.Contains(r.Join, key) || !isSameNode && slices.Contains(r.OfNode, key) {
@@ -92,8 +99,9 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 			mapping.Content = append(mapping.Content, pair...)
 		}
 	}
+
 	if len(mapping.Content) == 0 {
-		return nil, removed // a line that the user appends to {} would be invalid
+		return nil, removed // with "{}", the file would become invalid when the user appends a line
 	}
 	data, err := yaml.Marshal(&document)
 	if err != nil {
@@ -102,12 +110,15 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 	return data, removed
 }
 
-// reconcile accepts the host's own version of a file if the cluster does not depend on the kept one. It may rename f.
+// reconcile handles a file that differs between the backup and this host. It accepts the host's version unless the cluster
+// depends on the version in the backup. It may change f.Name, to write the backup's version next to the host's version.
 func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id string) (state State, err error) {
 	plain := func(data []byte) string {
 		return strings.TrimSpace(strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n"))
 	}
-	switch there, _ := textfile.Read(f.Name); { // it was just read
+
+	// The error can be ignored, because the caller has just read the file.
+	switch there, _ := textfile.Read(f.Name); {
 	case plain(there) == plain(f.Data):
 		return Same, nil
 	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
@@ -121,16 +132,19 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 	return Differs, nil
 }
 
-// isValidEtcdClient reports whether a file of this host is the certificate of kube-apiserver for etcd, or its key, and from a kept CA.
+// isValidEtcdClient reports whether name is kube-apiserver's etcd client certificate or its key, and a CA in the backup has
+// signed the certificate on this host.
 func isValidEtcdClient(name string, kept []snapshot.HostFile) bool {
 	stem := strings.TrimSuffix(name, path.Ext(name))
 	if path.Base(stem) != "apiserver-etcd-client" {
 		return false
 	}
+
 	pair, err := textfile.KeyPair(stem+".crt", stem+".key")
 	if err != nil {
 		return false
 	}
+
 	roots := x509.NewCertPool()
 	for _, f := range kept {
 		roots.AppendCertsFromPEM(f.Data)

@@ -40,11 +40,14 @@ const (
 
 // Options are the settings of [Restore].
 type Options struct {
-	// BackupID becomes part of the name of a file that is written beside the host's own version.
+	// BackupID is used in a file name when the backup's version of a file is written next to the host's version.
 	BackupID string
-	// Apply writes the missing files. Without it, nothing changes.
+
+	// Apply makes Restore write the missing files. If it is false, Restore only reports them.
 	Apply bool
-	Log   *slog.Logger
+
+	Log *slog.Logger
+
 	// Report is called for each file, with the path that the file has on this host.
 	Report func(name string, state State)
 }
@@ -57,7 +60,9 @@ func Restore(ctx context.Context, files []snapshot.HostFile, o Options) error {
 	for _, f := range files {
 		f.Data = forThisNode(f)
 		state, err := p.place(f)
-		if state == Differs { // A new placer sees the restored configuration, which comes before the files that it names.
+		// The restored configuration comes before the files that it names. Use a new placer, which reads that
+		// configuration.
+		if state == Differs {
 			state, err = newPlacer(o.Log, o.Apply).reconcile(&f, files, o.BackupID)
 		}
 		if err != nil {
@@ -68,18 +73,19 @@ func Restore(ctx context.Context, files []snapshot.HostFile, o Options) error {
 	return nil
 }
 
-// A placer writes kept files on this host.
+// A placer writes the host files of a backup to this host.
 type placer struct {
 	apply     bool
 	log       *slog.Logger
-	installer *installer.Installer // empty without one
+	installer *installer.Installer // points to a zero value if this host has no known installer
 }
 
 func newPlacer(log *slog.Logger, apply bool) placer {
 	return placer{apply, log, cmp.Or(etcdflags.OfHost("/").Installer, new(installer.Installer))}
 }
 
-// place compares a file with that of this host, and writes it if that is missing.
+// place compares f with the file of the same name on this host. If that file is missing and p.apply is set, place writes
+// it.
 func (p placer) place(f snapshot.HostFile) (state State, err error) {
 	there, err := textfile.Read(f.Name)
 	switch {
@@ -92,11 +98,12 @@ func (p placer) place(f snapshot.HostFile) (state State, err error) {
 	case !p.apply:
 		return Missing, nil
 	}
+
 	if dir := filepath.Dir(f.Name); isMissing(dir) {
 		if err := p.makeDirectories(dir, f); err != nil {
 			return "", err
 		}
-		if !isMissing(f.Name) { // a restored link leads to it
+		if !isMissing(f.Name) { // a restored symlink now leads to an existing file
 			return p.place(f)
 		}
 	}
@@ -108,12 +115,14 @@ func isMissing(name string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
+// write creates a file atomically, with the owner, mode and modification time from the backup.
 func (p placer) write(f snapshot.HostFile) error {
 	out, err := atomicfile.Create(f.Name)
 	if err != nil {
 		return err
 	}
 	defer out.Abort()
+
 	if _, err := out.Write(f.Data); err != nil {
 		return err
 	}
@@ -128,15 +137,17 @@ func (p placer) write(f snapshot.HostFile) error {
 	if err := out.CommitNew(); err != nil {
 		return err
 	}
-	return os.Chtimes(f.Name, time.Time{}, f.Modified) // k3s refuses a file that differs from its copy in etcd, and is newer
+
+	// k3s refuses to start if a file differs from its copy in etcd and is newer than that copy.
+	return os.Chtimes(f.Name, time.Time{}, f.Modified)
 }
 
-// closedDirectory returns a directory for the owner of a file alone.
+// closedDirectory describes a directory that only the owner of f can access.
 func closedDirectory(f snapshot.HostFile) snapshot.HostDirectory {
 	return snapshot.HostDirectory{Mode: 0o700, UID: f.UID, GID: f.GID, User: f.User, Group: f.Group}
 }
 
-// makeDirectories creates a missing directory of a file, and its parents.
+// makeDirectories creates dir and its missing parents, with the owners, modes and symlinks that were saved with f.
 func (p placer) makeDirectories(dir string, f snapshot.HostFile) error {
 	if !isMissing(dir) {
 		return nil
@@ -144,6 +155,7 @@ func (p placer) makeDirectories(dir string, f snapshot.HostFile) error {
 	if err := p.makeDirectories(filepath.Dir(dir), f); err != nil {
 		return err
 	}
+
 	d, isKept := f.Directories[dir]
 	if !isKept {
 		d = closedDirectory(f)
@@ -151,6 +163,8 @@ func (p placer) makeDirectories(dir string, f snapshot.HostFile) error {
 	if d.Link == "" {
 		return p.makeDirectory(dir, d)
 	}
+
+	// The directory was a symlink. Create its target first.
 	if err := p.makeDirectory(filepath.Join(filepath.Dir(dir), d.Link), d); err != nil || !isMissing(dir) {
 		return err
 	}
@@ -164,9 +178,12 @@ func (p placer) makeDirectory(dir string, d snapshot.HostDirectory) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+
 	if os.Geteuid() != 0 {
-		return os.Chmod(dir, fs.FileMode(d.Mode)&0o755|0o700) // it has another owner and group than before
+		// Only root can restore the owner and group, so give write access to the current user alone.
+		return os.Chmod(dir, fs.FileMode(d.Mode)&0o755|0o700)
 	}
+
 	uid, gid := p.owner(dir, d)
 	if err := os.Chown(dir, uid, gid); err != nil {
 		return err
@@ -174,8 +191,8 @@ func (p placer) makeDirectory(dir string, d snapshot.HostDirectory) error {
 	return os.NewSyscallError("chmod "+dir, syscall.Chmod(dir, d.Mode))
 }
 
-// owner returns the ids that the owner of d has on this host. Root replaces an unknown name, because its old id may
-// belong to somebody else here.
+// owner returns the user ID and group ID that the owner of d has on this host. An unknown user or group is replaced by
+// root, because the old ID may belong to somebody else on this host.
 func (p placer) owner(name string, d snapshot.HostDirectory) (uid, gid int) {
 	uid, hasUser := userID(d.User, d.UID)
 	gid, hasGroup := groupID(d.Group, d.GID)
