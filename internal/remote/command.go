@@ -24,10 +24,13 @@ import (
 	"github.com/etcdha/etcdha/internal/tied"
 )
 
-// A Command is a program with its arguments. The program etcdha is this version.
+// A Command is a program with its arguments. The program name "etcdha" always runs the same version as this process.
 type Command struct {
-	Args   []string
-	Stdout string // file that gets the output, in the directory of the request; "": the output is returned
+	Args []string
+
+	// Stdout names a file in the request's temporary directory that receives the output. If it is empty, the output is
+	// returned to the caller.
+	Stdout string
 }
 
 // String returns the command as it is typed in a shell.
@@ -42,11 +45,14 @@ func (c Command) String() string {
 	return strings.Join(words, " ")
 }
 
-// An Environment has variables for commands, such as credentials. No list of processes shows them.
+// An Environment holds environment variables for commands, such as credentials. Unlike arguments, they do not appear in
+// process lists.
 type Environment struct {
 	Variables map[string]string
-	// Files are variables that name files, and the contents of these. They exist during the request, in memory and for root only.
-	// Each is in the directory of the request, under the name of its variable.
+
+	// Files maps variable names to file contents. Each content is written to a file of that name in the request's
+	// directory, and the variable is set to the file's path. The files exist only during the request, in memory, and only
+	// root can read them.
 	Files map[string][]byte
 }
 
@@ -55,20 +61,22 @@ type Request struct {
 	Commands []Command
 	Environment
 	Settings Settings
-	Limit    time.Duration // for all of them
+	Limit    time.Duration // the time limit for all commands together
 	Spool    Spool
 }
 
-// A Spool is the room that commands need for temporary files.
+// A Spool describes the disk space that commands need for temporary files.
 type Spool struct {
 	Bytes int64
-	Spare string // a directory that is used, until the connection ends, if the usual one is too small
+
+	// Spare is a directory to use if the default temporary directory is too small. It is removed when the connection ends.
+	Spare string
 }
 
-// isSpareBetter reports whether the usual directory is too small, and the spare one has more room.
+// isSpareBetter reports whether the default temporary directory is too small, and the spare directory has more free space.
 func (s Spool) isSpareBetter() bool {
 	const margin = 64 << 20
-	usual, _ := diskspace.Free(os.TempDir()) // a missing directory has no room
+	usual, _ := diskspace.Free(os.TempDir()) // a missing directory counts as full
 	spare, _ := diskspace.Free(filepath.Dir(s.Spare))
 	return s.Spare != "" && usual < s.Bytes+margin && spare > usual
 }
@@ -79,14 +87,14 @@ type Result struct {
 	Failure *Failure
 }
 
-// A Failure is an error of another process. Its JSON is that of the last record in etcdha's log.
+// A Failure is an error of another process. It has the same JSON format as the last record in etcdha's log.
 type Failure struct {
 	Message string `json:"error"`
 	Hint    string `json:"hint,omitempty"`
 	Code    int    `json:"code,omitempty"` // exit code of etcdha
 }
 
-// NewFailure returns the message and the hint of an error, or nil.
+// NewFailure returns a Failure with the message and hint of err. It returns nil if err is nil.
 func NewFailure(err error) *Failure {
 	if err == nil {
 		return nil
@@ -96,10 +104,11 @@ func NewFailure(err error) *Failure {
 
 func (f *Failure) Error() string { return f.Message }
 
-// kinds are the kinds of error by exit code; see docs/command-line.md.
+// kinds maps the exit codes of etcdha to kinds of error. See docs/command-line.md.
 var kinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: fail.ErrUnavailable}
 
-// IsUsage reports whether the command has refused its input. [Failure.Err] omits that kind, because the input is seldom the user's.
+// IsUsage reports whether the command exited with a usage error. [Failure.Err] does not return a usage error, because the
+// command's input usually comes from etcdha and not from the user.
 func (f *Failure) IsUsage() bool { return f.Code == 2 }
 
 // Err returns the failure with its kind and hint, or nil if f is nil.
@@ -107,6 +116,7 @@ func (f *Failure) Err() (err error) {
 	if f == nil {
 		return nil
 	}
+
 	err = f
 	if kind := kinds[f.Code]; kind != nil {
 		err = fail.As(kind, err)
@@ -121,17 +131,21 @@ func (f *Failure) Err() (err error) {
 func (s *server) Run(r Request, result *Result) error {
 	s.running.Lock()
 	defer s.running.Unlock()
+
 	ctx, cancel := context.WithTimeoutCause(s.ctx, r.Limit, fmt.Errorf("it did not finish within %s", r.Limit))
 	defer cancel()
+
 	dir, err := os.MkdirTemp(inMemory(), "etcdha-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	env, err := r.writeTo(dir)
 	if r.Spool.isSpareBetter() && os.MkdirAll(r.Spool.Spare, 0o700) == nil {
 		env, s.temporary = append(env, "TMPDIR="+r.Spool.Spare), append(s.temporary, r.Spool.Spare)
 	}
+
 	for i := 0; i < len(r.Commands) && err == nil && result.Failure == nil; i++ {
 		var stdout []byte
 		c := r.Commands[i]
@@ -144,26 +158,31 @@ func (s *server) Run(r Request, result *Result) error {
 	return err
 }
 
-// grace lets an interrupted command release the lock of the cluster.
+// grace is how long an interrupted command has to release the cluster's lock before it is killed.
 const grace = 2 * time.Second
 
+// run runs one command in dir, and returns its standard output.
 func (s *server) run(ctx context.Context, c Command, dir string, env []string) ([]byte, *Failure) {
 	program, isOwn := c.Args[0], c.Args[0] == "etcdha"
 	if isOwn {
 		program = s.self
 	}
+
 	var stdout bytes.Buffer
 	stderr := new(messages)
 	s.stderr.Store(stderr)
 	defer s.stderr.Store(nil)
+
 	cmd := exec.CommandContext(ctx, program, c.Args[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, env, &stdout, stderr, grace
-	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGTERM) } // with its children
+	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGTERM) } // also signals the children
+
 	ended, err := tied.Start(cmd)
 	if err != nil {
 		return nil, NewFailure(err)
 	}
 	<-ended
+
 	switch {
 	case cmd.ProcessState.Success():
 		return stdout.Bytes(), nil
@@ -176,7 +195,7 @@ func (s *server) run(ctx context.Context, c Command, dir string, env []string) (
 	return nil, NewFailure(fmt.Errorf("%s: %s: %s", c, cmd.ProcessState, strings.Join(stderr.lines, "\n  ")))
 }
 
-// writeTo writes the files, and returns all variables of a command.
+// writeTo writes the request's files to dir, and returns the complete environment for its commands.
 func (r Request) writeTo(dir string) ([]string, error) {
 	settings, err := json.Marshal(r.Settings)
 	if err != nil {
@@ -184,12 +203,14 @@ func (r Request) writeTo(dir string) ([]string, error) {
 	}
 	files := map[string][]byte{settingsVariable: settings}
 	maps.Copy(files, r.Files)
-	// Those of the user would connect to other clusters and stores.
+
+	// Drop the user's own settings, which would point the commands at other clusters and stores.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCDCTL_") || strings.HasPrefix(v, "ETCDHA_") })
 	env = append(env, "ETCDHA_LOG_FORMAT=json")
 	for name, value := range r.Variables {
 		env = append(env, name+"="+value)
 	}
+
 	for name, content := range files {
 		file := filepath.Join(dir, name)
 		if err := os.WriteFile(file, content, 0o600); err != nil {
@@ -200,7 +221,7 @@ func (r Request) writeTo(dir string) ([]string, error) {
 	return env, nil
 }
 
-// inMemory returns a directory whose files are never on a disk, if the host has one.
+// inMemory returns a directory whose files are kept in memory. It returns "" if the host has no such directory.
 func inMemory() string {
 	const shared = "/dev/shm"
 	if info, err := os.Stat(shared); err == nil && info.IsDir() {
@@ -209,7 +230,8 @@ func inMemory() string {
 	return ""
 }
 
-// messages keeps the last lines that a program prints for people, and the error in its log.
+// messages receives the standard error of a program. It keeps the last lines of plain text, and the last error in the JSON
+// log.
 type messages struct {
 	mu      sync.Mutex
 	partial []byte
@@ -225,9 +247,11 @@ const (
 func (m *messages) Write(p []byte) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	lines := bytes.Split(append(m.partial, p...), []byte("\n"))
 	last := lines[len(lines)-1]
 	m.partial = last[:min(len(last), maxLine)]
+
 	for _, line := range lines[:len(lines)-1] {
 		var record struct {
 			Level slog.Level

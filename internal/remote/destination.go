@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// A Destination is where ssh logs in. The zero value is this host, without ssh.
+// A Destination is a host that ssh logs in to. The zero value means this host, which is reached without ssh.
 type Destination struct {
 	User, Host, Port string
 
-	caller *caller // who runs ssh; nil: the user of this process
+	caller *caller // the user who runs ssh, or nil for the user of this process
 }
 
 // ParseDestination parses [USER@]HOST[:PORT], with or without ssh://.
@@ -44,11 +44,11 @@ func (d *Destination) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// plainWord matches a name or an address.
+// plainWord matches a user name, host name, address or port that has no special characters.
 var plainWord = regexp.MustCompile(`^[\w:][\w.:-]*$`)
 
-// IsPlain reports whether a destination is safe on a command line, and in a ProxyCommand of ssh. A name from etcd can have any text,
-// such as a flag, or another user.
+// IsPlain reports whether d is safe to use on a command line and in an ssh ProxyCommand. A member name from etcd can
+// contain any text, such as a flag or another user's name.
 func (d Destination) IsPlain() bool {
 	isPlain := func(part string) bool { return part == "" || plainWord.MatchString(part) }
 	return plainWord.MatchString(d.Host) && isPlain(d.User) && isPlain(d.Port)

@@ -16,7 +16,8 @@ type Files interface {
 	Write(ctx context.Context, c Chunk) error
 }
 
-// TempDir makes an empty directory that is removed when the connection ends. It removes what an earlier connection has left there.
+// TempDir creates an empty directory that is removed when the connection ends. It first removes anything that an earlier
+// connection has left at that path.
 func (c *Conn) TempDir(ctx context.Context, name string) error {
 	return c.call(ctx, "TempDir", name, new(bool))
 }
@@ -33,34 +34,38 @@ func (s *server) TempDir(name string, _ *bool) error {
 type Chunk struct {
 	File        string
 	Offset, End int64
-	Data        []byte // without the zeros up to End: most of a WAL file can be unused
+
+	// Data holds the bytes from Offset to End, without trailing zeros. This saves traffic, because most of a WAL file can
+	// be unused.
+	Data []byte
 }
 
-// chunkSize passes a slow link well within [silence].
+// chunkSize is the size of a [Chunk] in bytes. Even a slow link transfers a chunk well within [silence].
 const chunkSize = 1 << 20
 
-// Read returns the chunk at an offset.
+// Read returns the chunk of the file at.File that starts at at.Offset.
 func (c *Conn) Read(ctx context.Context, at Chunk) (chunk Chunk, _ error) {
 	err := c.call(ctx, "Read", at, &chunk)
 	return chunk, err
 }
 
-// Write makes a chunk the end of its file, which only root can read.
+// Write writes a chunk, and truncates the file at the end of the chunk. A new file is readable only by root.
 func (c *Conn) Write(ctx context.Context, chunk Chunk) error {
 	return c.call(ctx, "Write", chunk, new(bool))
 }
 
-// Copy copies a file to a new one, whose directory it makes. Between two hosts, the data pass through this process: they need no login
-// to each other.
+// Copy copies the file source to the new file target, and creates the target's directory. Between two hosts, the data
+// passes through this process, so the hosts need no login to each other.
 func Copy(ctx context.Context, to Files, target string, from Files, source string) error {
 	if c, isConn := to.(*Conn); isConn && to == from {
 		return c.call(ctx, "Copy", [2]string{target, source}, new(bool))
 	}
+
 	read := func(at Chunk) (Chunk, error) { return from.Read(ctx, at) }
 	return copyChunks(func(c Chunk) error { return to.Write(ctx, c) }, target, read, source)
 }
 
-// Send writes data of this process to a new file.
+// Send writes data from this process to the new file target on a host.
 func Send(ctx context.Context, to Files, target string, data io.ReaderAt) error {
 	read := func(at Chunk) (Chunk, error) { return readChunk(data, at) }
 	return copyChunks(func(c Chunk) error { return to.Write(ctx, c) }, target, read, "")
@@ -71,6 +76,7 @@ func (s *server) Copy(names [2]string, _ *bool) error {
 	return copyChunks(func(c Chunk) error { return s.Write(c, nil) }, names[0], readFile, names[1])
 }
 
+// copyChunks copies the file source to the file target, one chunk at a time. A short chunk marks the end of the file.
 func copyChunks(write func(Chunk) error, target string, read func(Chunk) (Chunk, error), source string) error {
 	for offset := int64(0); ; offset += chunkSize {
 		c, err := read(Chunk{File: source, Offset: offset})
@@ -112,6 +118,7 @@ func readChunk(f io.ReaderAt, at Chunk) (Chunk, error) {
 func (s *server) Write(c Chunk, _ *bool) error {
 	s.running.Lock()
 	defer s.running.Unlock()
+
 	if err := os.MkdirAll(filepath.Dir(c.File), 0o700); err != nil {
 		return err
 	}
@@ -119,6 +126,7 @@ func (s *server) Write(c Chunk, _ *bool) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.WriteAt(c.Data, c.Offset)
 	return errors.Join(err, f.Truncate(c.End), f.Close())
 }

@@ -16,18 +16,19 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// lockFile is writable only for root, and also on a host whose disk is full.
+// lockFile is the path of the host's lock. Only root can write to /run, and writing works even if the host's disk is full.
 const lockFile = "/run/etcdha-recover.lock"
 
-// A Holder is a connection that has the lock of a host, or wants it.
+// A Holder identifies a connection that holds or requests the lock of a host.
 type Holder struct {
 	Operator string // user, host and process
 	Since    time.Time
-	Command  string // such as "etcdha recover"; "" in earlier versions
+	Command  string // such as "etcdha recover"; empty if an earlier version holds the lock
 	Login    int    // the number of the connection in its [Session]
 }
 
-// String describes a holder for people. A holder is unknown for a moment after it has taken the lock, and before it releases it.
+// String describes the holder for use in messages. The holder is unknown for a moment after it takes the lock, and again
+// before it releases the lock.
 func (h Holder) String() string {
 	if h.Since.IsZero() {
 		return "an etcdha that is just starting or ending"
@@ -40,7 +41,7 @@ func (h Holder) IsOf(other Holder) bool {
 	return h.Operator == other.Operator && h.Since.Equal(other.Since)
 }
 
-// A LockedError means that another command has the lock of a host. So that host is certainly not gone.
+// A LockedError means that another command holds the lock of a host. It also proves that the host is up.
 type LockedError struct {
 	Host   string
 	Holder Holder
@@ -50,20 +51,21 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("another etcdha is changing %s: %s", e.Host, e.Holder)
 }
 
-// IsLockedOut reports whether an error has a [*LockedError].
+// IsLockedOut reports whether err wraps a [*LockedError].
 func IsLockedOut(err error) bool {
 	_, is := errors.AsType[*LockedError](err)
 	return is
 }
 
-// Two operators can each lock some hosts. The later one gives up first, so that the earlier one gets all (wait-die).
+// Two commands can each lock some of the hosts. To avoid a deadlock, the command that started later gives up first, and the
+// earlier command gets all the locks. This scheme is known as wait-die.
 const (
-	laterWaits   = 3 * grace // for a connection that has just ended
+	laterWaits   = 3 * grace // long enough for a closed connection to release its lock
 	earlierWaits = 2 * silence
 	lockPause    = 100 * time.Millisecond
 )
 
-// Lock takes the lock of the host. If another connection keeps it, Lock returns its holder.
+// Lock takes the lock of the host. If another connection does not release the lock in time, Lock returns that holder.
 func (c *Conn) Lock(ctx context.Context, self Holder) (other Holder, isLocked bool, err error) {
 	var others []Holder
 	if err = c.call(ctx, "Lock", self, &others); len(others) > 0 {
@@ -76,6 +78,7 @@ func (c *Conn) Lock(ctx context.Context, self Holder) (other Holder, isLocked bo
 func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 	s.running.Lock()
 	defer s.running.Unlock()
+
 	for waited := time.Duration(0); ; waited += lockPause {
 		if s.lock, err = filelock.Open(s.lockFile, os.O_CREATE|os.O_RDWR); err == nil {
 			go s.showLock()
@@ -84,29 +87,33 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 		if !errors.Is(err, unix.EWOULDBLOCK) {
 			return err
 		}
+
 		var holder Holder
 		data, _ := textfile.Read(s.lockFile)
-		_ = json.Unmarshal(data, &holder) // the holder may not have written it yet
+		_ = json.Unmarshal(data, &holder) // the holder may not have written the file yet
 		isLater := self.Since.After(holder.Since)
 		if holder.IsOf(self) || isLater && waited >= laterWaits || waited >= earlierWaits {
 			*others = []Holder{holder}
 			return nil
 		}
+
 		if err := timer.Sleep(s.ctx, lockPause); err != nil {
 			return err
 		}
 	}
 }
 
-// IsLocked reports whether a connection has the lock of this host. It does not open the file, so any user can ask.
+// IsLocked reports whether a connection holds the lock of this host. It does not open the lock file, so it works for any
+// user.
 func IsLocked(now time.Time) bool {
 	info, err := os.Stat(lockFile)
 	return err == nil && info.Size() > 0 && now.Sub(info.ModTime()) < silence
 }
 
-// showLock renews the time of the lock file for [IsLocked], until the connection ends.
+// showLock updates the modification time of the lock file every second, until the connection ends. [IsLocked] reads that
+// time.
 func (s *server) showLock() {
 	for timer.Sleep(s.ctx, time.Second) == nil {
-		_ = unix.Utimes(s.lockFile, nil) // it only changes a hint
+		_ = unix.Utimes(s.lockFile, nil) // a failure only affects a hint to the user
 	}
 }

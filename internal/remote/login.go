@@ -22,7 +22,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// arguments returns those of ssh.
+// arguments returns the ssh arguments that select the destination.
 func (d Destination) arguments() (args []string) {
 	if d.User != "" {
 		args = append(args, "-l", d.User)
@@ -33,11 +33,14 @@ func (d Destination) arguments() (args []string) {
 	return append(args, "--", d.Host)
 }
 
-// command returns the command that runs a script of sh. It notices within 20 seconds that a host is gone. The script passes the login shell,
-// and for tcsh it must have neither line ends nor exclamation marks.
+// command returns a command that runs an sh script at the destination. ssh notices within 20 seconds if the host is gone.
+//
+// The script must not contain newlines or exclamation marks, because it passes through the user's login shell, which may be
+// tcsh.
 func (d Destination) command(script string) *exec.Cmd {
 	if d.Host == "" {
-		return exec.Command("/bin/sh", "-c", `trap "" HUP; `+script) // it stays at the terminal, for which sudo remembers a password
+		// The shell stays attached to the terminal, because sudo remembers a password for each terminal.
+		return exec.Command("/bin/sh", "-c", `trap "" HUP; `+script)
 	}
 
 	args := []string{"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3"}
@@ -49,43 +52,50 @@ func (d Destination) command(script string) *exec.Cmd {
 	return d.caller.own(cmd)
 }
 
-// Program is what runs at the other end.
+// Program describes the binary that serves the other end of a connection.
 type Program struct {
-	File     string // of this program
-	Argument string // with which it calls [Serve]
-	Version  string // that "etcdha version" prints
+	File     string // the path of the local binary
+	Argument string // the argument that makes the binary call [Serve]
+	Version  string // the output of "etcdha version"
 }
 
-// A login ends with a line that has statusPrefix and a status. Before that, the shell of the host can print anything.
+// A login ends with a line that consists of statusPrefix and a status. The host's shell may print anything before that
+// line.
 const (
 	statusPrefix  = "etcdha-login: "
 	statusReady   = "ready"
 	statusNoSudo  = "no-sudo"
 	statusNoExec  = "no-exec"
-	statusMissing = "missing" // followed by the system, as uname has it
+	statusMissing = "missing" // followed by the output of uname -sm
 )
 
-// asRoot defines a function that reports a status, and lets $s begin a command of root.
+// asRoot is the start of every login script. It defines the shell function report, which prints a status and exits. It also
+// sets $s to the prefix that runs a command as root.
 const asRoot = `report() { echo; echo "` + statusPrefix + `$*"; exit; }; s=; [ "$(id -u)" = 0 ] || s="sudo -n"; $s true || report ` + statusNoSudo + `; `
 
 const (
-	// copyDirs are tried in turn for a copy of the program. No other user can replace a directory of root there.
-	// The last ones are in memory, for a host whose disk is full.
-	copyDirs   = "/var/lib /usr/local/lib /opt /root /run /dev/shm"
+	// copyDirs are the directories to try, in order, for a copy of the program. In each of them, no other user can replace
+	// a subdirectory that belongs to root. The last two are in memory, for a host whose disk is full.
+	copyDirs = "/var/lib /usr/local/lib /opt /root /run /dev/shm"
+
 	copyPrefix = "etcdha-recover."
 
 	loginTimeout = time.Minute
 	copyTimeout  = 10 * time.Minute
 )
 
-// Dial logs in. If the host does not have the program in this version, it is copied there, and removed when the connection ends.
-// ssh asks nothing: an error has what it would have asked. If root cannot log in under sudo, the user who has called sudo tries.
+// Dial logs in to a host. If the host lacks this version of the program, Dial copies the program there. The copy is removed
+// when the connection ends.
+//
+// ssh never prompts, and fails with an error instead. If this process runs under sudo and root cannot log in, Dial tries
+// again as the user who called sudo.
 func Dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 	c, err := dial(ctx, d, p)
 	d.caller = sudoCaller()
 	if err == nil || d.Host == "" || d.caller == nil {
 		return c, err
 	}
+
 	c, asCaller := dial(ctx, d, p)
 	if asCaller == nil {
 		return c, nil
@@ -94,25 +104,31 @@ func Dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 		"%s\nif your key is in an agent, use: sudo --preserve-env=SSH_AUTH_SOCK etcdha", fail.Hint(asCaller))
 }
 
-// HasSSHD reports whether an sshd answers without a jump host (RFC 4253, section 4.2).
+// HasSSHD reports whether an SSH server answers a direct connection to d, without a jump host. RFC 4253, section 4.2,
+// defines the server's greeting.
 func HasSSHD(ctx context.Context, d Destination) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
+
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(d.Host, cmp.Or(d.Port, "22")))
 	if err != nil {
 		return false
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
+
 	greeting, _ := io.ReadAll(io.LimitReader(conn, 4))
 	return string(greeting) == "SSH-"
 }
 
+// dial makes one login attempt. It runs the host's own etcdha if the version matches, and otherwise copies the program to
+// the host.
 func dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 	script := fmt.Sprintf(`for e in "$(command -v etcdha)" /usr/local/bin/etcdha; do [ "$("$e" version 2>/dev/null)" = %s ] && exec $s "$e" %s; done; report %s $(uname -sm)`,
 		text.Quote(p.Version), p.Argument, statusMissing)
 	if d.Host == "" {
 		script = "exec $s " + text.Quote(p.File) + " " + p.Argument
 	}
+
 	c, err := login(ctx, d, script, nil, loginTimeout)
 	if system, ok := errors.AsType[missingError](err); ok {
 		return p.install(ctx, d, string(system))
@@ -120,15 +136,15 @@ func dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 	return c, err
 }
 
-// missingError is the system of a host that does not have the program.
+// missingError means that a host does not have this version of the program. Its value is the host's output of uname -sm.
 type missingError string
 
 func (e missingError) Error() string { return "etcdha is missing on " + string(e) }
 
-// machines are the names that uname has for those of Go.
+// machines maps Go's architecture names to the names that uname prints.
 var machines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 
-// install copies the program to a host, and runs it there. On a file system with noexec, test -x fails.
+// install copies the program to a host, and runs it there.
 func (p Program) install(ctx context.Context, d Destination, system string) (*Conn, error) {
 	if runtime.GOOS != "linux" || system != "Linux "+machines[runtime.GOARCH] {
 		return nil, fail.WithHint(fmt.Errorf("%s is not installed on the host (%s), and the local binary cannot be copied there: it is "+
@@ -136,6 +152,7 @@ func (p Program) install(ctx context.Context, d Destination, system string) (*Co
 			runtime.GOOS, runtime.GOARCH),
 			"install this version there, as /usr/local/bin/etcdha, or run the command on one of the hosts")
 	}
+
 	self, err := os.Open(p.File)
 	if err != nil {
 		return nil, err
@@ -145,6 +162,8 @@ func (p Program) install(ctx context.Context, d Destination, system string) (*Co
 	if err != nil {
 		return nil, err
 	}
+
+	// The script uses the first directory that has enough space and allows execution. test -x fails on a noexec mount.
 	script := fmt.Sprintf(`for p in %s; do d=$($s mktemp -d $p/%sXXXXXX) || continue; e=$d/etcdha; `, copyDirs, copyPrefix) +
 		fmt.Sprintf(`[ $(($(stat -f -c "%%a*%%S" $p))) -gt %d ] && `, info.Size()) +
 		`$s install -m 700 /dev/null $e && $s test -x $e || { $s rm -r $d; continue; }; ` +
@@ -152,17 +171,20 @@ func (p Program) install(ctx context.Context, d Destination, system string) (*Co
 	return login(ctx, d, script, self, copyTimeout)
 }
 
-// login runs a script that starts the program, and waits for its status. input is what the script reads first, or nil.
+// login runs a script that starts the program, and waits for the script's status. If input is not nil, it is first sent to
+// the script's standard input.
 func login(ctx context.Context, d Destination, script string, input io.Reader, limit time.Duration) (*Conn, error) {
 	p, err := start(d.command(asRoot + script))
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the login did not finish within %s", limit))
 	defer cancel()
 	defer context.AfterFunc(ctx, p.abort)()
+
 	if input != nil {
-		_, _ = io.Copy(p.stdin, input) // the script says why it has not read
+		_, _ = io.Copy(p.stdin, input) // if the script stops reading, its status gives the reason
 	}
 	status, printed := p.readStatus()
 	if status == statusReady {
@@ -170,6 +192,7 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 		go c.watch()
 		return c, nil
 	}
+
 	p.end()
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
@@ -177,7 +200,7 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 	return nil, d.explain(status, strings.TrimSpace(printed+" "+p.stderr.lastLine()))
 }
 
-// explain returns the error of a login. said is the end of its output.
+// explain returns the error for a failed login. said is the end of the login's output.
 func (d Destination) explain(status, said string) error {
 	switch status, system, _ := strings.Cut(status, " "); status {
 	case statusMissing:
@@ -189,13 +212,14 @@ func (d Destination) explain(status, said string) error {
 			"each of these directories is full, read-only, or mounted with noexec: %s", copyDirs),
 			"install this version of etcdha on that host")
 	}
+
 	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),
 		"if the host is off, start it\ncheck that you can log in without a prompt: ssh %s true\n"+
 			"for another user or port, name the host as USER@%s:PORT (in recover and init, with --hosts)",
 		strings.Join(d.arguments(), " "), d.Host)
 }
 
-// A process is the ssh of a connection.
+// A process is the ssh process that carries a connection. For this host, it is a shell instead.
 type process struct {
 	cmd    *exec.Cmd
 	stdin  io.WriteCloser
@@ -204,11 +228,13 @@ type process struct {
 	ended  sync.Once
 }
 
+// closeTimeout is how long the other end has to clean up and exit before ssh is killed.
 const closeTimeout = 3 * grace
 
 func start(cmd *exec.Cmd) (p *process, err error) {
 	p = &process{cmd: cmd}
-	cmd.Stderr, cmd.WaitDelay = &p.stderr, closeTimeout // a jump host can keep it open
+	cmd.Stderr, cmd.WaitDelay = &p.stderr, closeTimeout // ssh to a jump host can keep stderr open
+
 	if p.stdin, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
@@ -217,10 +243,12 @@ func start(cmd *exec.Cmd) (p *process, err error) {
 		return nil, err
 	}
 	p.stdout = bufio.NewReader(stdout)
+
 	return p, cmd.Start()
 }
 
-// readStatus returns the status of a login. If there is none, it returns the last line of the output.
+// readStatus reads the output of a login up to the status line. If the output ends without a status, it returns the last
+// line in printed.
 func (p *process) readStatus() (status, printed string) {
 	for {
 		line, err := p.stdout.ReadString('\n')
@@ -233,16 +261,18 @@ func (p *process) readStatus() (status, printed string) {
 	}
 }
 
-// abort ends a login that has not finished. While ssh connects, it does not notice the end of its input.
+// abort ends a login that has not finished. It sends a signal, because ssh does not notice a closed input while it is
+// connecting.
 func (p *process) abort() {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // ssh may have exited already
 	p.end()
 }
 
-// hangUp is end without waiting.
+// hangUp ends the connection in the background.
 func (p *process) hangUp() { go p.end() }
 
-// end lets the program at the other end clean up and exit. ssh is killed if that takes too long.
+// end closes the connection, and waits until the program at the other end has cleaned up and exited. It kills ssh after
+// closeTimeout.
 func (p *process) end() {
 	p.ended.Do(func() {
 		_ = p.stdin.Close()

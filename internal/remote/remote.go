@@ -1,7 +1,8 @@
-// Package remote runs commands as root on other hosts, over the ssh of this system, with the settings of its user.
+// Package remote runs commands as root on other hosts. It uses the system's ssh program, with the user's ssh settings.
 //
-// A command reaches its hosts through one [Session]. One connection to each host stays open, and this program serves its other end.
-// Commands run without a shell. Commands, the lock of the host and temporary files end with the connection.
+// An etcdha command reaches its hosts through one [Session], which keeps one connection to each host open. The other end of
+// a connection is also etcdha, and runs the commands without a shell. When a connection ends, its commands are stopped, the
+// lock of the host is released, and its temporary files are removed.
 package remote
 
 import (
@@ -17,9 +18,11 @@ import (
 var ErrDisconnected = errors.New("the connection is lost")
 
 const (
-	// heartbeat is how often the client asks for progress. That also shows that it is there: sshd would notice a lost client only after hours.
+	// heartbeat is how often the client asks for progress. These requests also show that the client is alive. sshd would
+	// take hours to notice a lost client.
 	heartbeat = 500 * time.Millisecond
-	// silence is how long the server goes on without a request.
+
+	// silence is how long the server waits for a request before it ends the connection.
 	silence = 20 * time.Second
 )
 
@@ -30,13 +33,16 @@ type Conn struct {
 	progress atomic.Pointer[func(line string)]
 }
 
-// Run runs the commands of a request until one fails, and returns their standard output. The error of a command is a [*Failure]. progress gets
-// their last line twice a second, and may be nil. When ctx ends, so does the connection.
+// Run runs the commands of a request until one fails, and returns their standard output. The error of a failed command is a
+// [*Failure]. When ctx ends, the connection is closed.
+//
+// If progress is not nil, it is called twice a second with the last line of the running command's standard error.
 func (c *Conn) Run(ctx context.Context, r Request, progress func(line string)) (string, error) {
 	if progress != nil {
 		c.progress.Store(&progress)
 		defer c.progress.Store(nil)
 	}
+
 	var result Result
 	if err := c.call(ctx, "Run", r, &result); err != nil {
 		return "", err
@@ -47,8 +53,10 @@ func (c *Conn) Run(ctx context.Context, r Request, progress func(line string)) (
 // Close ends the connection, and waits until the other end has cleaned up.
 func (c *Conn) Close() { c.process.end() }
 
+// call calls a method of the server. If ctx ends or the transport fails, it closes the connection.
 func (c *Conn) call(ctx context.Context, method string, request, reply any) error {
 	defer context.AfterFunc(ctx, c.process.hangUp)()
+
 	err := c.client.Call("host."+method, request, reply)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -56,6 +64,7 @@ func (c *Conn) call(ctx context.Context, method string, request, reply any) erro
 	if _, isAnswer := errors.AsType[rpc.ServerError](err); err == nil || isAnswer {
 		return err
 	}
+
 	c.process.end()
 	if said := c.process.stderr.lastLine(); said != "" {
 		return fmt.Errorf("%w: %s", ErrDisconnected, said)
@@ -63,7 +72,7 @@ func (c *Conn) call(ctx context.Context, method string, request, reply any) erro
 	return ErrDisconnected
 }
 
-// watch passes on progress until the connection ends.
+// watch polls the server for progress and reports it, until the connection ends.
 func (c *Conn) watch() {
 	for range time.Tick(heartbeat) {
 		var line string

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Serve answers the requests of a [Conn] until in ends or is silent.
+// Serve answers the requests of a [Conn]. It returns when the input ends, or when no request arrives for 20 seconds.
 func Serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -25,7 +25,10 @@ func Serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	if strings.HasPrefix(filepath.Base(filepath.Dir(self)), copyPrefix) {
 		defer func() { _ = os.RemoveAll(filepath.Dir(self)) }()
 	}
-	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // an answer to a lost client must not prevent the cleanup
+
+	// Catch SIGPIPE, so that a reply to a lost client does not kill the process before the cleanup.
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
+
 	if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"); err != nil {
 		return err
 	}
@@ -36,17 +39,18 @@ func Serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 type server struct {
 	self, lockFile string
 	ctx            context.Context          // ends with the connection
-	stderr         atomic.Pointer[messages] // of the command that runs
+	stderr         atomic.Pointer[messages] // the standard error of the running command
 
 	running   sync.Mutex // held during a call that changes the host
 	lock      *os.File
-	temporary []string
+	temporary []string // directories to remove when the connection ends
 }
 
 func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.ctx = ctx
+
 	methods := rpc.NewServer()
 	if err := methods.RegisterName("host", s); err != nil {
 		return err
@@ -54,17 +58,20 @@ func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) er
 	if _, err := fmt.Fprintf(out, "\n%s%s\n", statusPrefix, statusReady); err != nil {
 		return err
 	}
+
 	go methods.ServeConn(duplex{watched{in, time.AfterFunc(silence, cancel)}, out})
 	<-ctx.Done()
-	s.running.Lock() // for good
+
+	// Clean up. The mutex is never unlocked, so that no later call can change the host.
+	s.running.Lock()
 	for _, dir := range s.temporary {
 		_ = os.RemoveAll(dir) // the next connection tries again
 	}
-	_, _ = s.lock.Truncate(0), s.lock.Close() // it can be nil
+	_, _ = s.lock.Truncate(0), s.lock.Close() // harmless if s.lock is nil
 	return nil
 }
 
-// Progress returns the last line of the command that runs.
+// Progress returns the last line that the running command has printed to its standard error.
 func (s *server) Progress(_ bool, line *string) error {
 	if m := s.stderr.Load(); m != nil {
 		*line = m.lastLine()
@@ -77,7 +84,7 @@ type duplex struct {
 	io.WriteCloser
 }
 
-// watched fires a timer when its reader ends or is silent.
+// watched is a reader that fires a timer when its input ends, or when no data arrives within [silence].
 type watched struct {
 	io.Reader
 	timer *time.Timer

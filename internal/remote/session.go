@@ -21,39 +21,48 @@ type Host interface {
 	Files
 }
 
-// A Session has the logins of one command, and the locks of their hosts. It may be used concurrently. Close it after use.
+// A Session holds the connections of one command, and the locks of the connected hosts. It is safe for concurrent use.
+// Close it after use.
 type Session struct {
 	Program Program
-	Holder  Holder // zero: the session takes no locks
-	// IsHere reports whether a name or an address is that of this host, which needs no ssh.
+
+	// Holder identifies the command in the locks. If it is zero, the session takes no locks.
+	Holder Holder
+
+	// IsHere reports whether a name or address belongs to this host. This host is reached without ssh.
 	IsHere func(ctx context.Context, name string) bool
-	Dial   func(context.Context, Destination) (Host, error) // nil: ssh
+
+	// Dial connects to a host. If it is nil, the session uses ssh.
+	Dial func(context.Context, Destination) (Host, error)
 
 	mu       sync.Mutex
 	like     Destination // the first user and the first port that the user has typed
-	machines []*Machine  // by [Holder.Login]; nil if it has ended
+	machines []*Machine  // indexed by [Holder.Login]; the entry of a closed connection is nil
 }
 
 // A Machine is a host that a session has reached.
 type Machine struct {
 	Host
-	Destination Destination // that has led there first
-	IsHere      bool        // it was reached without ssh
+	Destination Destination // the first destination that reached the host
+	IsHere      bool        // the host was reached without ssh
 
-	users int // the calls of Reach that have got it; guarded by the session
+	users int // the number of Reach calls that use the machine; guarded by Session.mu
 }
 
-// A Target is a host, as far as it is known.
+// A Target holds the known names and addresses of a host.
 type Target struct {
-	Typed         Destination // by the user; may be zero
-	Address, Name string      // in the cluster; each may be ""
-	// Check refuses a machine that is not the wanted one, so that the next way is tried. It may be nil.
+	Typed         Destination // the destination that the user has typed, if any
+	Address, Name string      // the host's address and name in the cluster; either may be empty
+
+	// Check returns an error if m is not the intended machine. Reach then tries the next destination. Check is optional.
 	Check func(m *Machine, way Destination) error
 }
 
-// Parse parses a destination that the user has typed. Its user and its port are also tried for other hosts.
+// Parse parses a destination that the user has typed. The session remembers the first user name and port, and also tries
+// them for other hosts.
 func (s *Session) Parse(typed string) Destination {
 	d := ParseDestination(typed)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.like.User, s.like.Port = cmp.Or(s.like.User, d.User), cmp.Or(s.like.Port, d.Port)
@@ -64,11 +73,13 @@ func (s *Session) Parse(typed string) Destination {
 func (s *Session) Ways(t Target) (ways []Destination) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	add := func(d Destination) {
 		if d.Host != "" && !slices.Contains(ways, d) {
 			ways = append(ways, d)
 		}
 	}
+
 	add(t.Typed)
 	add(Destination{User: cmp.Or(t.Typed.User, s.like.User), Host: t.Typed.Host, Port: t.Typed.Port})
 	for _, name := range []string{t.Address, t.Name} {
@@ -82,8 +93,11 @@ func (s *Session) Ways(t Target) (ways []Destination) {
 	return ways
 }
 
-// Reach logs in to a host, and locks it. It tries what the user has typed, then the address, then the name, which ssh may know
-// better. Two names of one machine give the same result. The error is that of the first way, or has a [*LockedError].
+// Reach logs in to a host and locks it. It tries the destination that the user has typed, then the address, and then the
+// name, for which ssh may have settings. Two names of one machine give the same Machine.
+//
+// If all destinations fail, Reach returns the first error. If another command holds the lock, the error wraps a
+// [*LockedError].
 func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error) {
 	for _, way := range s.Ways(t) {
 		m, err := s.login(ctx, way)
@@ -92,6 +106,8 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 				s.release(m)
 			}
 		}
+
+		// The name may resolve to a different machine, so a lock found there does not prove that the target is locked.
 		mayBeOther := first != nil && way.Host == t.Name && t.Name != t.Address
 		switch {
 		case err == nil:
@@ -104,18 +120,23 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 	return nil, cmp.Or(first, errors.New("it has no valid name or address"))
 }
 
+// login connects to d and locks the host. If the session already has a connection to that host, login returns the existing
+// Machine.
 func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 	if m := s.use(func(_ int, m *Machine) bool { return m.users > 0 && m.Destination == d }); m != nil {
 		return m, nil
 	}
+
 	m, err := s.dial(ctx, d)
 	if err != nil {
 		return nil, err
 	}
+
 	self := s.Holder
 	s.mu.Lock()
 	self.Login, s.machines = len(s.machines), append(s.machines, m)
 	s.mu.Unlock()
+
 	holder, isLocked := self, self.Since.IsZero()
 	if !isLocked {
 		holder, isLocked, err = m.Lock(ctx, self)
@@ -125,9 +146,13 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 	} else {
 		s.release(m)
 	}
+
+	// If this session holds the lock, use the connection that took it. That may be an earlier connection under another
+	// name.
 	if m := s.use(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login }); m != nil || err != nil {
 		return m, err
 	}
+
 	if m.IsHere {
 		d.Host = "this host"
 	}
@@ -140,6 +165,7 @@ func (s *Session) dial(ctx context.Context, d Destination) (m *Machine, err erro
 	if m.IsHere {
 		d = Destination{}
 	}
+
 	if s.Dial != nil {
 		m.Host, err = s.Dial(ctx, d)
 	} else {
@@ -148,10 +174,11 @@ func (s *Session) dial(ctx context.Context, d Destination) (m *Machine, err erro
 	return m, err
 }
 
-// use returns the first machine that is wanted, or nil.
+// use returns the first connected machine that matches, and increments its use count. It returns nil if no machine matches.
 func (s *Session) use(isWanted func(login int, m *Machine) bool) *Machine {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for login, m := range s.machines {
 		if m != nil && isWanted(login, m) {
 			m.users++
@@ -161,7 +188,8 @@ func (s *Session) use(isWanted func(login int, m *Machine) bool) *Machine {
 	return nil
 }
 
-// release ends a login that nobody else uses, so that a stranger does not stay locked.
+// release decrements the use count of m, and closes the connection if it has no other users. A host that was reached by
+// mistake therefore does not stay locked.
 func (s *Session) release(m *Machine) {
 	s.mu.Lock()
 	m.users--
@@ -171,19 +199,21 @@ func (s *Session) release(m *Machine) {
 		s.machines[i] = nil
 	}
 	s.mu.Unlock()
+
 	if isUnused {
 		m.Close()
 	}
 }
 
-// Approved lets the command outlive the user's login. Half of a change is worse than all of it. Reach all hosts first,
-// because the user's ssh agent may end with that login.
+// Approved makes the command keep running if the user's terminal disconnects, because a half-finished change is worse than
+// a complete change. Reach all hosts first, because the user's ssh agent may end with the terminal session.
 func (*Session) Approved() { signal.Ignore(unix.SIGHUP, unix.SIGPIPE) }
 
 // Close ends all logins, which releases the locks.
 func (s *Session) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var closing fail.Group
 	for _, m := range s.machines {
 		if m != nil {

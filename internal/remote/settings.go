@@ -9,47 +9,49 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// settingsVariable names the file with the [Settings] of a request, in JSON.
+// settingsVariable is the environment variable that holds the path of a JSON file with the request's [Settings].
 const settingsVariable = "ETCDHA_SENT_SETTINGS"
 
-// Settings are those of the command that the user has typed. The commands of etcdha in a request get them in place of the
-// configuration of their host. Keys and certificates are contents, because their files may be only where the command was typed.
+// Settings are the settings of the command that the user has typed. The etcdha commands in a request use them instead of
+// the configuration on their host. Keys and certificates are sent as contents, because their files may exist only on the
+// user's host.
 type Settings struct {
 	Backups Backups
-	Login   *Login // nil: the commands connect to etcd as their host does
+	Login   *Login // if nil, the commands use their host's etcd credentials
 }
 
 // Backups has the stores and the keys of a cluster.
 type Backups struct {
-	Cluster    string  // NAME or NAME/LINEAGE; "" for the only cluster of the stores
-	Stores     []Store // the first one is preferred among equal copies
+	Cluster    string  // NAME or NAME/LINEAGE; may be "" if the stores have only one cluster
+	Stores     []Store // among equal copies, the first store wins
 	Identities [][]byte
 	VerifyKeys [][]byte
-	Recipients []byte // one on each line
+	Recipients []byte // one recipient per line
 	SignKey    []byte
-	CacheDir   string // on the host, for fetched snapshots; may be ""
+	CacheDir   string // a directory on the remote host for fetched snapshots, or ""
 }
 
-// A Store is a store with its own credentials. Without any, it uses those of the [Environment].
+// A Store is a store with its credentials. If it has no credentials, the credentials in the [Environment] are used.
 type Store struct {
 	URL         string
 	IsDirectory bool
-	Secrets     map[string]string // by the names in [storage.Credentials]
-	SecretFiles map[string][]byte // the secrets that name a file
+	Secrets     map[string]string // keyed by the names in [storage.Credentials]
+	SecretFiles map[string][]byte // the contents of the secrets that are files
 }
 
-// A Login is how the configuration connects to etcd. Without certificates, those of the host are used.
+// A Login holds the configured etcd credentials. If it has no certificates, the host's certificates are used.
 type Login struct {
 	User, Password     string
 	CACert, Cert, Key  []byte
 	InsecureSkipVerify bool
 }
 
-// WithUser returns a copy of a login, which may be nil, with another user. For the user "", it returns the login itself.
+// WithUser returns a copy of l with the given user and password. l may be nil. If user is empty, WithUser returns l itself.
 func (l *Login) WithUser(user, password string) *Login {
 	if user == "" {
 		return l
 	}
+
 	var login Login
 	if l != nil {
 		login = *l
@@ -58,21 +60,23 @@ func (l *Login) WithUser(user, password string) *Login {
 	return &login
 }
 
-// Received are the settings that this process has got with a request.
+// Received holds the settings that this process has received with a request.
 type Received struct {
 	Settings
-	dir string // of the request
+	dir string // the request's temporary directory
 }
 
 // IsRequest reports whether a request has started this process, as a step of another command.
 func IsRequest() bool { return os.Getenv(settingsVariable) != "" }
 
-// Receive returns nil if no request has started this process.
+// Receive returns the settings of the request that started this process. It returns nil if the process was not started by a
+// request.
 func Receive() (*Received, error) {
 	name := os.Getenv(settingsVariable)
 	if name == "" {
 		return nil, nil
 	}
+
 	r := &Received{dir: filepath.Dir(name)}
 	data, err := textfile.Read(name)
 	if err == nil {

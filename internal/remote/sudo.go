@@ -15,26 +15,33 @@ type caller struct {
 	variables []string
 }
 
-// sudoCaller returns nil unless another user has started this process as root.
+// sudoCaller returns the user who started this process with sudo. It returns nil if the process is not root, or root
+// started it.
 func sudoCaller() *caller {
 	uid, uidErr := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
 	gid, gidErr := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
 	if isKnown := uidErr == nil && gidErr == nil; !isKnown || uid == 0 || os.Geteuid() != 0 {
 		return nil
 	}
+
 	c := &caller{Credential: syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
-	for _, v := range os.Environ() { // that user can read the variables of the process, and others may be secrets of root
+
+	// Pass on only the variables that ssh needs. The user can read the environment of ssh, and other variables may hold
+	// secrets of root.
+	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); name == "PATH" || name == "SSH_AUTH_SOCK" {
 			c.variables = append(c.variables, v)
 		}
 	}
-	if u, err := user.LookupId(os.Getenv("SUDO_UID")); err == nil { // ssh finds it anyway, but a ProxyCommand may not
+
+	// ssh finds the home directory without these variables, but a ProxyCommand may need them.
+	if u, err := user.LookupId(os.Getenv("SUDO_UID")); err == nil {
 		c.variables = append(c.variables, "HOME="+u.HomeDir, "USER="+u.Username)
 	}
 	return c
 }
 
-// own lets a command run as the caller. c may be nil.
+// own makes cmd run as the user who called sudo. If c is nil, cmd is returned unchanged.
 func (c *caller) own(cmd *exec.Cmd) *exec.Cmd {
 	if c != nil {
 		cmd.SysProcAttr.Credential = &c.Credential
