@@ -20,36 +20,39 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// APIServer is a kube-apiserver that uses a throwaway cluster. It listens on loopback, for clients with a certificate.
+// APIServer is a kube-apiserver that stores its data in a throwaway cluster. It listens on loopback, and requires client
+// certificates.
 //
-// It connects to nothing but the members: webhooks and aggregated APIs of the restored objects may belong to a cluster
-// that is alive. Admission does not ask webhooks, and every other request to one fails.
+// It connects only to the etcd members, because the restored webhooks and aggregated APIs may point to a live cluster.
+// Admission webhooks are disabled, and all other requests to a webhook or aggregated API fail.
 type APIServer struct {
 	URL        string
-	Kubeconfig string // file, for an administrator
+	Kubeconfig string // the path of a kubeconfig with administrator rights
 	LogFile    string
 
 	process *process
 	client  *http.Client
 }
 
-// apiserverFlags need no value of this cluster.
+// apiserverFlags are the kube-apiserver flags that are the same for every cluster.
 var apiserverFlags = []string{
 	"--bind-address=127.0.0.1",
-	"--advertise-address=" + PeerAddress, // required, and not used without the next one
+	"--advertise-address=" + PeerAddress, // required, but unused because the endpoint reconciler is off
 	"--endpoint-reconciler-type=none",
 	"--anonymous-auth=false",
 	"--authorization-mode=RBAC",
 	"--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
 	"--service-account-issuer=https://kubernetes.default.svc",
-	"--runtime-config=api/all=true", // the cluster may have turned on what is off by default
+	"--runtime-config=api/all=true", // the cluster may have enabled APIs that are off by default
 	"--etcd-compaction-interval=0",  // the revision of the snapshot stays readable
-	"--watch-cache=false",           // saves the memory of all objects
+	"--watch-cache=false",           // the cache would hold all objects in memory
 }
 
-// StartAPIServer starts a kube-apiserver on a cluster that runs, and waits until it serves. It may not be ready then: its
-// informers never are if it cannot read one of the Secrets, for example. It ends with the cluster. Flags are appended to
-// command.
+// StartAPIServer starts a kube-apiserver for a running cluster, and waits until it serves requests. It appends the flags to
+// command. [Cluster.Close] stops the kube-apiserver.
+//
+// The kube-apiserver may not be ready yet when StartAPIServer returns. For example, its informers never become ready if it
+// cannot read one of the Secrets.
 func (c *Cluster) StartAPIServer(ctx context.Context, command []string) error {
 	dir := filepath.Join(c.Dir, "kube-apiserver")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -59,6 +62,7 @@ func (c *Cluster) StartAPIServer(ctx context.Context, command []string) error {
 	if err != nil {
 		return err
 	}
+
 	a := &APIServer{
 		URL:        fmt.Sprintf("https://127.0.0.1:%d", ports[0]),
 		Kubeconfig: filepath.Join(dir, "kubeconfig"),
@@ -70,16 +74,19 @@ func (c *Cluster) StartAPIServer(ctx context.Context, command []string) error {
 	if a.client, err = c.adminClient(); err != nil {
 		return err
 	}
+
 	log, err := os.OpenFile(a.LogFile, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+
 	a.process, err = start(slices.Concat(command, apiserverFlags, c.apiserverFlags(dir, ports[0])), nil, log)
 	if err != nil {
 		return &hostError{fmt.Errorf("start kube-apiserver: %w", err)}
 	}
 	c.APIServer = a
+
 	return a.wait(ctx, "/readyz?exclude=informer-sync")
 }
 
@@ -91,7 +98,7 @@ func (c *Cluster) apiserverFlags(dir string, port int) []string {
 		"--tls-cert-file=" + cert,
 		"--tls-private-key-file=" + key,
 		"--client-ca-file=" + c.config.CACert,
-		"--service-account-key-file=" + cert, // a public key
+		"--service-account-key-file=" + cert, // supplies the public key
 		"--service-account-signing-key-file=" + key,
 		"--egress-selector-config-file=" + filepath.Join(dir, egressConfig),
 		"--etcd-servers=" + strings.Join(c.config.Endpoints, ","),
@@ -103,8 +110,8 @@ func (c *Cluster) apiserverFlags(dir string, port int) []string {
 
 const egressConfig = "egress.yaml"
 
-// writeAPIServerFiles writes a kubeconfig, and a configuration that sends requests to webhooks and aggregated APIs to a
-// socket that does not exist.
+// writeAPIServerFiles writes a kubeconfig and an egress configuration. The egress configuration routes all requests for
+// webhooks and aggregated APIs to a socket that does not exist.
 func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 	nowhere := map[string]any{
 		"proxyProtocol": "HTTPConnect",
@@ -113,6 +120,7 @@ func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 	named := func(kind string, content map[string]any) []any {
 		return []any{map[string]any{"name": "throwaway", kind: content}}
 	}
+
 	for file, content := range map[string]map[string]any{
 		filepath.Join(dir, egressConfig): {
 			"apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
@@ -123,7 +131,7 @@ func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 		},
 		a.Kubeconfig: {
 			"apiVersion": "v1", "kind": "Config", "current-context": "throwaway",
-			"clusters": named("cluster", map[string]any{"server": a.URL, "certificate-authority": "../" + caCert}), // from the kubeconfig
+			"clusters": named("cluster", map[string]any{"server": a.URL, "certificate-authority": "../" + caCert}), // a relative path
 			"users": named("user", map[string]any{
 				"client-certificate": "../" + adminCert, "client-key": "../" + adminKey,
 			}),
@@ -141,26 +149,29 @@ func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 	return nil
 }
 
-// adminClient returns a client of the apiserver with all rights.
+// adminClient returns an HTTP client that has administrator rights on the kube-apiserver.
 func (c *Cluster) adminClient() (*http.Client, error) {
 	pair, err := textfile.KeyPair(filepath.Join(c.Dir, adminCert), filepath.Join(c.Dir, adminKey))
 	if err != nil {
 		return nil, err
 	}
+
 	ca, err := textfile.Read(c.config.CACert)
 	if err != nil {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
+
 	return &http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
 	}}, nil
 }
 
-// WaitReady waits until a load balancer would use the kube-apiserver.
+// WaitReady waits until the kube-apiserver passes all of its readiness checks.
 func (a *APIServer) WaitReady(ctx context.Context) error { return a.wait(ctx, "/readyz") }
 
+// wait polls path until the kube-apiserver answers with status 200.
 func (a *APIServer) wait(ctx context.Context, path string) error {
 	for {
 		err := a.request(ctx, path, func(io.Reader) error { return nil })
@@ -168,9 +179,10 @@ func (a *APIServer) wait(ctx context.Context, path string) error {
 			return nil
 		}
 		if a.process.exited() {
-			// It does not judge the data before it serves: the binary, its flags or their files are wrong.
+			// kube-apiserver does not validate the data at startup, so the cause is its binary, its flags or their files.
 			return &hostError{fmt.Errorf("it has exited: %s", lastLine(a.LogFile))}
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("kube-apiserver did not become ready: %w (last check: %w)", ctx.Err(), err)
@@ -179,11 +191,11 @@ func (a *APIServer) wait(ctx context.Context, path string) error {
 	}
 }
 
-// apiTimeout is how long an apiserver works on a request at most.
+// apiTimeout is the longest time that kube-apiserver spends on a request.
 const apiTimeout = time.Minute
 
-// Get reads an object or a list of the Kubernetes API. Lists have only the metadata of their items. An error without an
-// answer is [ErrHost], because it says nothing about the data.
+// Get reads an object or a list from the Kubernetes API. A list contains only the metadata of its items. If the
+// kube-apiserver does not answer, the error is [ErrHost], because that failure says nothing about the data.
 func (a *APIServer) Get(ctx context.Context, path string, into any) error {
 	err := a.request(ctx, path, func(r io.Reader) error { return json.NewDecoder(r).Decode(into) })
 	if _, answered := errors.AsType[*StatusError](err); err != nil && !answered {
@@ -195,22 +207,26 @@ func (a *APIServer) Get(ctx context.Context, path string, into any) error {
 	return err
 }
 
-// StatusError is the answer of an apiserver that does not do what was asked.
+// StatusError is an error response from kube-apiserver.
 type StatusError struct {
-	Code    int    `json:"code"` // of HTTP
+	Code    int    `json:"code"` // the HTTP status code
 	Message string `json:"message"`
 }
 
 func (e *StatusError) Error() string { return e.Message }
 
+// request sends a GET request, and passes the body of a successful response to read. Any other response is a
+// [*StatusError].
 func (a *APIServer) request(ctx context.Context, path string, read func(io.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.URL+path, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json")
+
 	resp, err := a.client.Do(req)
 	if err != nil {
 		return err
@@ -219,6 +235,7 @@ func (a *APIServer) request(ctx context.Context, path string, read func(io.Reade
 	if resp.StatusCode == http.StatusOK {
 		return read(resp.Body)
 	}
+
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	status := &StatusError{Code: resp.StatusCode}
 	if json.Unmarshal(answer, status) != nil || status.Message == "" {
@@ -227,7 +244,7 @@ func (a *APIServer) request(ctx context.Context, path string, read func(io.Reade
 	return errors.Join(err, status)
 }
 
-// failedChecks returns the failed checks in the answer of /readyz, or the whole answer if it has none.
+// failedChecks extracts the failed checks from a /readyz response. It returns the whole response if no check has failed.
 func failedChecks(answer string) string {
 	failed := slices.DeleteFunc(strings.Split(answer, "\n"), func(line string) bool { return !strings.HasPrefix(line, "[-]") })
 	if len(failed) == 0 {

@@ -22,24 +22,24 @@ const (
 	memberKey  = "member.key"
 	clientCert = "client.crt"
 	clientKey  = "client.key"
-	adminCert  = "admin.crt" // of the Kubernetes API
+	adminCert  = "admin.crt" // for the Kubernetes API
 	adminKey   = "admin.key"
 )
 
-// Half of etcd's defaults: elections are fast, and still work on a busy machine.
+// The Raft timeouts are half of etcd's defaults. Elections are fast, and still work on a busy machine.
 const (
 	heartbeatMillis = 50
 	electionMillis  = 10 * heartbeatMillis
 )
 
-// The lowest cost that bcrypt accepts, because a login is slow at higher ones. The users
-// of a temporary cluster need no protection against guessing.
+// bcryptCost is the lowest cost that bcrypt accepts. Higher costs make logins slow, and a temporary cluster needs no
+// protection against password guessing.
 const bcryptCost = 4
 
-// writeConfig writes the configuration file of a member, whose keys are etcd's
-// flags. Unless the options say so, nothing is synced, because the data is removed when the process ends.
-// state and initialCluster are the values of etcd's flags initial-cluster-state
-// and initial-cluster.
+// writeConfig writes the etcd configuration file of a member. state and initialCluster are the values of the etcd flags
+// initial-cluster-state and initial-cluster.
+//
+// fsync is off unless Options.Sync is set, because the data is removed when the process ends.
 func (c *Cluster) writeConfig(m *Server, state, initialCluster string) error {
 	security := map[string]any{
 		"cert-file":        filepath.Join(c.Dir, memberCert),
@@ -47,6 +47,7 @@ func (c *Cluster) writeConfig(m *Server, state, initialCluster string) error {
 		"trusted-ca-file":  filepath.Join(c.Dir, caCert),
 		"client-cert-auth": true,
 	}
+
 	data, err := yaml.Marshal(map[string]any{
 		"name":                        m.Name,
 		"data-dir":                    m.DataDir,
@@ -74,12 +75,13 @@ func (c *Cluster) writeConfig(m *Server, state, initialCluster string) error {
 	return os.WriteFile(m.config, data, 0o600)
 }
 
-// defaultValidity is longer than any rehearsal.
+// defaultValidity is the default lifetime of the certificates. It is longer than any rehearsal.
 const defaultValidity = 7 * 24 * time.Hour
 
-// writeCertificates creates certificates for the members and for clients, signed by a CA
-// whose key is not stored. The client of etcd is named root: that user has all permissions
-// if authentication is on in the snapshot. A kube-apiserver gives them to a group.
+// writeCertificates creates a CA, and certificates for the members and the clients. The key of the CA is not stored.
+//
+// The etcd client certificate has the name root, because that user has all permissions if the snapshot has authentication
+// enabled. The admin certificate has the group system:masters, which has all permissions in Kubernetes.
 func writeCertificates(dir string, now time.Time, validFor time.Duration) error {
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -95,6 +97,7 @@ func writeCertificates(dir string, now time.Time, validFor time.Duration) error 
 	if err := writePEM(filepath.Join(dir, caCert), "CERTIFICATE", der); err != nil {
 		return err
 	}
+
 	for _, c := range []struct {
 		name, cert, key string
 		groups          []string
@@ -107,11 +110,13 @@ func writeCertificates(dir string, now time.Time, validFor time.Duration) error 
 		if err != nil {
 			return err
 		}
+
 		template := certificate(c.name, now, validFor)
 		template.Subject.Organization = c.groups
 		template.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.ParseIP(PeerAddress)}
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}
 		template.KeyUsage = x509.KeyUsageDigitalSignature
+
 		der, err := x509.CreateCertificate(rand.Reader, template, ca, key.Public(), caKey)
 		if err != nil {
 			return err
@@ -120,6 +125,7 @@ func writeCertificates(dir string, now time.Time, validFor time.Duration) error 
 		if err != nil {
 			return err
 		}
+
 		if err := writePEM(filepath.Join(dir, c.cert), "CERTIFICATE", der); err != nil {
 			return err
 		}
@@ -134,7 +140,7 @@ func certificate(name string, now time.Time, validFor time.Duration) *x509.Certi
 	return &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes([]byte(rand.Text()[:16])),
 		Subject:      pkix.Name{CommonName: name},
-		NotBefore:    now.Add(-time.Hour), // clocks of the children may differ a little
+		NotBefore:    now.Add(-time.Hour), // the clocks of child processes may differ a little
 		NotAfter:     now.Add(validFor),
 	}
 }

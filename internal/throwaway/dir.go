@@ -23,12 +23,13 @@ type Dir struct {
 	lock *os.File // held as long as the process lives
 }
 
-// NewDir makes a directory in parent; "" is the temporary directory.
+// NewDir creates a directory in parent. If parent is empty, the system's temporary directory is used.
 func NewDir(parent string) (*Dir, error) {
 	path, err := os.MkdirTemp(parent, dirPrefix) // mode 0700
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := lock(path, os.O_CREATE)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(path))
@@ -36,13 +37,12 @@ func NewDir(parent string) (*Dir, error) {
 	return &Dir{Path: path, lock: l}, nil
 }
 
-// Close removes the directory with all that is in it.
+// Close removes the directory and its contents.
 func (d *Dir) Close() error {
 	return errors.Join(os.RemoveAll(d.Path), d.lock.Close())
 }
 
-// Sweep removes the directories in parent whose process is gone, and returns
-// their names.
+// Sweep removes each [Dir] in parent whose process has exited, and returns the removed paths.
 func Sweep(parent string) (removed []string) {
 	entries, _ := os.ReadDir(parent)
 	for _, e := range entries {
@@ -61,13 +61,15 @@ func Sweep(parent string) (removed []string) {
 func abandoned(dir string) bool {
 	l, err := lock(dir, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		// An empty directory is being set up; otherwise its removal was interrupted.
+		// The lock file is missing. An empty directory is still being created. In any other directory, a removal was
+		// interrupted.
 		left, _ := os.ReadDir(dir)
 		return len(left) > 0
 	}
 	if err != nil {
-		return false // its process is running
+		return false // the process still holds the lock
 	}
+
 	_ = l.Close()
 	return true
 }

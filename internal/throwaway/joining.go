@@ -15,6 +15,7 @@ func (c *Cluster) NewMember(name string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := c.member(name, ports[0], ports[1])
 	if err := os.Mkdir(filepath.Dir(m.DataDir), 0o700); err != nil {
 		return nil, err
@@ -35,14 +36,14 @@ func (c *Cluster) Join(m *Server, initialCluster string) error {
 // Exited reports whether the member has stopped or was never started.
 func (m *Server) Exited() bool { return m.process.exited() }
 
-// Pause suspends a member until [Server.Resume]. Its connections stay open. Both return
-// an error if the member does not run. The member may answer until the kernel has delivered the signal.
+// Pause suspends a member until [Server.Resume] is called. The member's connections stay open, and it may still answer
+// until the kernel has delivered the signal. Pause returns an error if the member is not running.
 func (m *Server) Pause() error { return m.signal(unix.SIGSTOP) }
 
-// Resume lets a paused member go on.
+// Resume continues a paused member. It returns an error if the member is not running.
 func (m *Server) Resume() error { return m.signal(unix.SIGCONT) }
 
-// signal goes to the process group of the member, which includes its supervisor.
+// signal sends s to the member's process group, which includes its supervisor.
 func (m *Server) signal(s unix.Signal) error {
 	if m.process.exited() {
 		return os.ErrProcessDone

@@ -6,17 +6,16 @@ import (
 	"net"
 )
 
-// Ports below the range for outgoing connections, which starts at 32768 on Linux and
-// higher on other systems. An outgoing connection could otherwise take a port before
-// the member listens on it.
+// Members listen on ports between firstPort and lastPort. This is below the range for outgoing connections, which starts at
+// 32768 on Linux and higher on other systems. An outgoing connection could otherwise take a port before the member listens
+// on it.
 const (
 	firstPort = 10_000
 	lastPort  = 32_767
 )
 
-// FreePorts finds ports on loopback that nothing listens on. Other calls, in any process, do not
-// find the same ports until release is called: FreePorts holds the UDP port of the same number,
-// which is not used otherwise.
+// FreePorts reserves n unused TCP ports on loopback. No other call of FreePorts, in any process, returns the same ports
+// until release is called. A port is reserved by holding the UDP port with the same number.
 func FreePorts(n int) (ports []int, release func(), err error) {
 	var held []net.PacketConn
 	release = func() {
@@ -24,6 +23,7 @@ func FreePorts(n int) (ports []int, release func(), err error) {
 			_ = c.Close()
 		}
 	}
+
 	for tries := 0; len(ports) < n; tries++ {
 		port := firstPort + rand.IntN(lastPort-firstPort+1)
 		c, err := reserve(port)
@@ -37,12 +37,14 @@ func FreePorts(n int) (ports []int, release func(), err error) {
 	return ports, release, nil
 }
 
+// reserve binds the UDP port, and checks that the TCP port with the same number is free.
 func reserve(port int) (net.PacketConn, error) {
 	address := fmt.Sprintf("127.0.0.1:%d", port)
 	c, err := net.ListenPacket("udp", address)
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		_ = c.Close()

@@ -12,24 +12,26 @@ import (
 	"github.com/etcdha/etcdha/internal/tied"
 )
 
-// process is a child that ends with this process.
+// process is a child process that ends when this process ends.
 type process struct {
 	cmd       *exec.Cmd
 	done      chan struct{}
-	isStopped atomic.Bool // by kill
+	isStopped atomic.Bool // kill has ended the child
 }
 
-// start runs args with output to log and, beside what any process needs, env in
-// its environment.
+// start runs the command in args, and sends its output to log. The command's environment consists of PATH, TMPDIR and env.
 func start(args, env []string, log *os.File) (*process, error) {
 	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec // the caller's own etcd
 	cmd.Stdout, cmd.Stderr = log, log
-	// etcd also reads its flags from the environment, and ours may contain secrets.
+
+	// Do not pass on this process's environment. It may contain secrets, and etcd would read flags from it.
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir()}, env...)
+
 	wait, err := tied.Start(cmd)
 	if err != nil {
 		return nil, err
 	}
+
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	go func() {
 		<-wait
@@ -38,7 +40,7 @@ func start(args, env []string, log *os.File) (*process, error) {
 	return p, nil
 }
 
-// exited reports whether the child does not run. A nil process never started.
+// exited reports whether the child is not running. A nil process stands for a child that was never started.
 func (p *process) exited() bool {
 	if p == nil {
 		return true
@@ -51,33 +53,36 @@ func (p *process) exited() bool {
 	}
 }
 
-// kill ends the child and waits until it is gone. A nil process never started.
+// kill ends the child and waits until it has exited. It does nothing for a nil process.
 func (p *process) kill() {
 	if p == nil {
 		return
 	}
+
 	if !p.exited() {
 		p.isStopped.Store(true)
 	}
-	_ = p.cmd.Process.Kill() // fails if it has ended already
+	_ = p.cmd.Process.Kill() // fails if the child has already exited
 	<-p.done
 }
 
-// wasKilled reports whether the kernel or another program has ended the child. Data that make etcd crash give an exit code instead.
+// wasKilled reports whether the kernel or another program has killed the child. A crash that is caused by bad data does not
+// count, because etcd then exits with a code.
 func (p *process) wasKilled() bool {
 	if p == nil || !p.exited() || p.isStopped.Load() {
 		return false
 	}
+
 	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	const byShell = 128 + int(syscall.SIGKILL) // a script around etcd
+	const byShell = 128 + int(syscall.SIGKILL) // the exit code of a wrapper script whose etcd was killed
 	return status.Signaled() || status.ExitStatus() == byShell
 }
 
-// exitDelay is how long after the end of its connections the exit of a large process can be seen.
+// exitDelay is how long a large process may take to exit after its connections have closed.
 const exitDelay = 2 * time.Second
 
-// Killed returns an [ErrHost] if a member was ended from outside, and otherwise nil. It is called after a failure, and waits
-// briefly for a member that is still exiting.
+// Killed returns an [ErrHost] if the kernel or another program has killed a member, and nil otherwise. Call it after a
+// failure. It waits briefly for a member that is still exiting.
 func (c *Cluster) Killed() error {
 	for range exitDelay / pollInterval {
 		isRunning := false
@@ -88,6 +93,7 @@ func (c *Cluster) Killed() error {
 					"this says nothing about the backup. The host may have run out of memory: journalctl -k | grep -i oom")
 			}
 		}
+
 		if !isRunning {
 			break
 		}

@@ -27,21 +27,20 @@ import (
 
 // Options describe a cluster.
 type Options struct {
-	Parent  string   // directory in which to make the cluster's own
+	Parent  string   // the directory in which the cluster's directory is created
 	Members int      // number of members
-	Command []string // runs etcd; flags are appended
+	Command []string // the command that runs etcd; flags are appended
 	Token   string   // cluster token
 	Quota   int64    // backend quota in bytes
-	Memory  int64    // bytes that the Go runtime of a member tries to keep to; 0: no limit
-	Sync    bool     // members sync their writes, as others do, and are slower
+	Memory  int64    // GOMEMLIMIT of each member in bytes, or 0 for no limit
+	Sync    bool     // members fsync their writes as in production, which is slower
 	Now     func() time.Time
 
-	ValidFor time.Duration // of the certificates; 0: a week
+	ValidFor time.Duration // the lifetime of the certificates; 0 means one week
 
-	// PeerProxy, if it is set, returns the URL of the HTTP proxy through which the
-	// member of that name reaches the others. The host of peer URLs is then
-	// [PeerAddress], which does not exist: the proxy connects to the same port on
-	// loopback, or refuses to.
+	// PeerProxy, if set, returns the URL of the HTTP proxy through which the named member reaches its peers. The peer URLs
+	// then use the unreachable host [PeerAddress]. The proxy either connects to the same port on loopback, or refuses the
+	// connection.
 	PeerProxy func(member string) string
 }
 
@@ -57,10 +56,10 @@ type Server struct {
 	PeerURL   string
 	DataDir   string
 	LogFile   string
-	Command   []string // runs its etcd; flags are appended
+	Command   []string // the command that runs etcd; flags are appended
 
-	listenPeer string // URL
-	config     string
+	listenPeer string // the value of listen-peer-urls
+	config     string // the path of the etcd configuration file
 	process    *process
 }
 
@@ -73,16 +72,17 @@ type Cluster struct {
 	options Options
 	dir     *Dir
 	config  etcdclient.Config
-	release []func() // its ports
+	release []func() // functions that release the reserved ports
 }
 
-// New makes the directory of a cluster with certificates and configurations.
-// Nothing runs yet, so that data directories can be put in place.
+// New creates the directory of a cluster, with certificates and configuration files. It starts no member, so that the
+// caller can first put data directories in place.
 func New(o Options) (*Cluster, error) {
 	dir, err := NewDir(o.Parent)
 	if err != nil {
 		return nil, fmt.Errorf("make throwaway cluster: %w", err)
 	}
+
 	c := &Cluster{Dir: dir.Path, options: o, dir: dir}
 	if err := c.prepare(); err != nil {
 		return nil, errors.Join(fmt.Errorf("make throwaway cluster: %w", err), c.Close())
@@ -90,10 +90,12 @@ func New(o Options) (*Cluster, error) {
 	return c, nil
 }
 
+// prepare writes the certificates, reserves ports for the members, and writes their configuration files.
 func (c *Cluster) prepare() error {
 	if err := writeCertificates(c.Dir, c.options.Now(), cmp.Or(c.options.ValidFor, defaultValidity)); err != nil {
 		return err
 	}
+
 	ports, err := c.freePorts(2 * c.options.Members)
 	if err != nil {
 		return err
@@ -101,6 +103,7 @@ func (c *Cluster) prepare() error {
 	for i := range c.options.Members {
 		c.Members = append(c.Members, c.member(fmt.Sprintf("m%d", i+1), ports[2*i], ports[2*i+1]))
 	}
+
 	c.config = etcdclient.Config{
 		CACert:         filepath.Join(c.Dir, caCert),
 		Cert:           filepath.Join(c.Dir, clientCert),
@@ -148,7 +151,7 @@ func (c *Cluster) member(name string, clientPort, peerPort int) *Server {
 	return m
 }
 
-// InitialCluster is the value of etcd's flag of that name.
+// InitialCluster returns the value for the etcd flag --initial-cluster.
 func (c *Cluster) InitialCluster() string {
 	var parts []string
 	for _, m := range c.Members {
@@ -157,10 +160,10 @@ func (c *Cluster) InitialCluster() string {
 	return strings.Join(parts, ",")
 }
 
-// Token is the cluster token.
+// Token returns the cluster token.
 func (c *Cluster) Token() string { return c.options.Token }
 
-// Config connects to the cluster, as the user root where authentication is on.
+// Config returns the client configuration for the cluster. If authentication is enabled, the client is the user root.
 func (c *Cluster) Config() etcdclient.Config { return c.config }
 
 // Start starts every member and waits until all of them follow one leader.
@@ -180,6 +183,7 @@ func (c *Cluster) StartMember(m *Server) error {
 		return err
 	}
 	defer log.Close()
+
 	args := append(append([]string{}, m.Command...), "--config-file="+m.config)
 	var env []string
 	if c.options.Memory > 0 {
@@ -188,6 +192,7 @@ func (c *Cluster) StartMember(m *Server) error {
 	if c.options.PeerProxy != nil {
 		env = append(env, "HTTPS_PROXY="+c.options.PeerProxy(m.Name))
 	}
+
 	m.process, err = start(args, env, log)
 	if err != nil {
 		return &hostError{fmt.Errorf("start etcd: %w", err)}
@@ -195,11 +200,12 @@ func (c *Cluster) StartMember(m *Server) error {
 	return nil
 }
 
-// pollInterval is short compared with an election, which takes half a second.
+// pollInterval is the time between two checks of a child process. It is much shorter than an election, which takes half a
+// second.
 const pollInterval = 50 * time.Millisecond
 
-// WaitReady waits until every member names the same leader. If any has
-// exited, that is an error with the end of its log.
+// WaitReady waits until all members report the same leader. If a member has exited, the error includes the last line of
+// that member's log.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	var clients []*clientv3.Client
 	for _, m := range c.Members {
@@ -210,16 +216,19 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		defer client.Close()
 		clients = append(clients, client)
 	}
+
 	for {
 		err := c.checkReady(ctx, clients)
 		if err == nil {
 			return nil
 		}
+
 		for _, m := range c.Members {
 			if m.process.exited() {
 				return m.exitError()
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for a leader: %w (%w)", ctx.Err(), err)
@@ -228,9 +237,11 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	}
 }
 
+// checkReady returns an error unless all members report the same leader.
 func (c *Cluster) checkReady(ctx context.Context, clients []*clientv3.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+
 	var leader uint64
 	for i, m := range c.Members {
 		s, err := pb.NewMaintenanceClient(clients[i].ActiveConnection()).Status(ctx, &pb.StatusRequest{})
@@ -251,19 +262,21 @@ func (c *Cluster) checkReady(ctx context.Context, clients []*clientv3.Client) er
 // full, or a port is in use.
 var ErrHost = errors.New("a problem on this host")
 
+// hostError wraps an error so that it matches [ErrHost].
 type hostError struct{ error }
 
 func (e *hostError) Unwrap() error { return e.error }
 
 func (e *hostError) Is(target error) bool { return target == ErrHost }
 
-// exitError returns why a member has exited, from the end of its log. If the log is
-// empty, the command is probably not an etcd.
+// exitError explains why a member has exited, using the last line of its log. An empty log counts as [ErrHost], because the
+// command is then probably not etcd.
 func (m *Server) exitError() error {
 	line := lastLine(m.LogFile)
 	if line == "" {
 		return &hostError{fmt.Errorf("etcd %s has exited: %s", m.Name, m.process.cmd.ProcessState)}
 	}
+
 	err := fmt.Errorf("etcd %s has exited: %s", m.Name, line)
 	if strings.Contains(line, "address already in use") || strings.Contains(line, "no space left on device") {
 		return &hostError{err}
@@ -271,13 +284,13 @@ func (m *Server) exitError() error {
 	return err
 }
 
-// PID is the id of a started member's process.
+// PID returns the process ID of a member that has been started.
 func (m *Server) PID() int { return m.process.cmd.Process.Pid }
 
-// KillMember ends one member at once. Its data stays.
+// KillMember kills one member, and keeps its data.
 func (c *Cluster) KillMember(m *Server) { m.process.kill() }
 
-// Kill ends every member at once. Their data stays until Close.
+// Kill kills all members, and keeps their data until Close.
 func (c *Cluster) Kill() {
 	for _, m := range c.Members {
 		m.process.kill()
@@ -289,21 +302,24 @@ func (c *Cluster) Close() error {
 	if c.APIServer != nil {
 		c.APIServer.process.kill()
 	}
-	var members fail.Group // to unmap and to remove a large db takes a second each
+
+	// Handle the members in parallel, because unmapping and removing a large db take a second each.
+	var members fail.Group
 	for _, m := range c.Members {
 		members.Go(func() {
 			m.process.kill()
-			_ = os.RemoveAll(filepath.Dir(m.LogFile)) // what is left is reported below
+			_ = os.RemoveAll(filepath.Dir(m.LogFile)) // c.dir.Close retries and reports the error
 		})
 	}
 	members.Wait()
+
 	for _, release := range c.release {
 		release()
 	}
 	return c.dir.Close()
 }
 
-// KeepLogs copies the logs to dir before Close removes them, and returns their names.
+// KeepLogs copies the logs to dir, and returns the paths of the copies. Call it before Close, which removes the logs.
 func (c *Cluster) KeepLogs(dir string) ([]string, error) {
 	type log struct{ process, file string }
 	var logs []log
@@ -313,6 +329,7 @@ func (c *Cluster) KeepLogs(dir string) ([]string, error) {
 	if c.APIServer != nil {
 		logs = append(logs, log{"kube-apiserver", c.APIServer.LogFile})
 	}
+
 	var kept []string
 	for _, l := range logs {
 		name := filepath.Join(dir, filepath.Base(c.Dir)+"-"+l.process+".log")
@@ -340,17 +357,19 @@ func writeLog(name string, from io.Reader) error {
 	return errors.Join(err, to.Close())
 }
 
-// lastLine returns the end of a log, where the reason of an exit is.
+// lastLine returns the last line of a log file, which usually says why the process has exited.
 func lastLine(file string) string {
 	f, err := os.Open(file)
 	if err != nil {
 		return err.Error()
 	}
 	defer f.Close()
+
 	const tail = 2048
 	if fi, err := f.Stat(); err == nil && fi.Size() > tail {
 		_, _ = f.Seek(-tail, io.SeekEnd)
 	}
+
 	data, _ := io.ReadAll(f)
 	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
 	return lines[len(lines)-1]
