@@ -27,7 +27,8 @@ type answer struct {
 
 // readToCompare runs the query, and also reads the details that are needed to compare this store with other stores.
 func (a *answer) readToCompare(ctx context.Context, q Query) (err error) {
-	if a.listed, err = a.Catalog.Index(ctx); err != nil {
+	a.listed, err = a.Catalog.Index(ctx)
+	if err != nil {
 		return err
 	}
 	if err := a.read(ctx, q); err != nil {
@@ -126,13 +127,15 @@ func (q Query) isSettledByStandby(err error) bool {
 }
 
 func (a *answer) useBackup(b *snapshot.Backup) {
-	a.Backup, a.Revision = b, b.Period().Last
+	a.Backup = b
+	a.Revision = b.Period().Last
 	a.extendTo(b.Started)
 }
 
 func (a *answer) useMoment(m *replay.Moment) {
 	a.useBackup(m.Backup)
-	a.Moment, a.Revision = m, m.Revision
+	a.Moment = m
+	a.Revision = m.Revision
 }
 
 // extendTo moves Until forward to t, but never past the current time. It ignores a t that comes from a wrong clock.

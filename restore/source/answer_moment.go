@@ -87,7 +87,8 @@ func (a *answer) continueTo(ctx context.Context, q Query) (err error) {
 		return nil
 	}
 
-	if a.History, err = replay.Of(ctx, a.Catalog, a.Backup); err != nil {
+	a.History, err = replay.Of(ctx, a.Catalog, a.Backup)
+	if err != nil {
 		return err
 	}
 	if err := a.findInLog(ctx, q); err != nil || a.Moment != nil {

@@ -26,7 +26,8 @@ func FromMoment(catalog *snapshot.Catalog, m *replay.Moment, now func() time.Tim
 	s := FromBackup(catalog, m.Backup, now)
 	s.changes = &changes{m.Revision, m.Size(), func(ctx context.Context, path string) (replay.State, error) {
 		state, err := m.Build(ctx, path)
-		s.Name, s.Backup = m.Backup.ID, m.Backup
+		s.Name = m.Backup.ID
+		s.Backup = m.Backup
 		return state, err
 	}}
 	return s
@@ -49,7 +50,8 @@ func (s *Source) changesInput() restore.Input {
 	return restore.Input{Size: s.changes.size, Revision: s.changes.revision, Build: func(ctx context.Context, path string) error {
 		state, err := s.changes.build(ctx, path)
 		if err == nil {
-			s.Replayed, s.changes.revision = &state, state.Revision // a standby may have advanced in the meantime
+			s.Replayed = &state
+			s.changes.revision = state.Revision // a standby may have advanced in the meantime
 		}
 		return err
 	}}

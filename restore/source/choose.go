@@ -162,12 +162,15 @@ func (s *Stores) answers(ctx context.Context, q Query) (all []*answer) {
 	s.Open = nil
 	for i, r := range replies {
 		isAnswer := r.err == nil || errors.Is(r.err, fail.ErrUsage) || errors.Is(r.err, fail.ErrVerification)
-		if r.value == nil || !isAnswer && r.value.found.Doubt == nil {
+		hasFailed := r.value == nil || (!isAnswer && r.value.found.Doubt == nil)
+		if hasFailed {
 			s.Failed = append(s.Failed, Passed{URL: asked[i].URL, Reason: r.err})
 			continue
 		}
+
 		r.value.err = r.err
-		s.Open, all = append(s.Open, asked[i]), append(all, r.value)
+		s.Open = append(s.Open, asked[i])
+		all = append(all, r.value)
 	}
 	return all
 }
@@ -201,7 +204,8 @@ func (c *Choice) addPassed(a *answer) {
 			c.Passed = append(c.Passed, Passed{a.URL, p.Listing.ID, p.Reason})
 		}
 	}
-	if isOther := a.err == nil && a.Backup.ID != c.Backup.ID; isOther && a.Catalog.IsFuture(a.Backup.Started) {
+	isOther := a.err == nil && a.Backup.ID != c.Backup.ID
+	if isOther && a.Catalog.IsFuture(a.Backup.Started) {
 		c.Passed = append(c.Passed, Passed{a.URL, a.Backup.ID, fmt.Errorf("backup %s %w", a.Backup.ID, snapshot.ErrMisdated)})
 	}
 
@@ -253,5 +257,8 @@ func (a *answer) lacks(p snapshot.Passed) bool {
 	case p.Listing.Lineage != a.Backup.Cluster.Lineage:
 		return began.After(a.Until)
 	}
-	return snapshot.HighestRevision([]snapshot.Listing{p.Listing}) > a.Revision || a.Moment == nil && began.After(a.Backup.Started)
+
+	hasHigherRevision := snapshot.HighestRevision([]snapshot.Listing{p.Listing}) > a.Revision
+	isLater := a.Moment == nil && began.After(a.Backup.Started)
+	return hasHigherRevision || isLater
 }

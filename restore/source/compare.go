@@ -72,18 +72,26 @@ func (q Query) usable(all []*answer) []*answer {
 // isSuspected reports whether b looks trustworthy in its own store, but another store marks it as suspicious. This happens
 // if b's store was lost with the cluster, because that store then has no earlier backup that would reveal the data loss.
 func isSuspected(b *snapshot.Backup, all []*answer) bool {
-	return b.Suspicious == "" && slices.ContainsFunc(all, func(a *answer) bool {
-		return slices.ContainsFunc(a.found.Later(), func(other *snapshot.Backup) bool {
+	if b.Suspicious != "" {
+		return false
+	}
+
+	for _, a := range all {
+		for _, other := range a.found.Later() {
 			isSameLoss := a.err == nil && a.Backup.Cluster.Lineage != b.Cluster.Lineage && other.Cluster.Lineage == b.Cluster.Lineage
-			return !other.Trusted() && (other.ID == b.ID || isSameLoss)
-		})
-	})
+			if !other.Trusted() && (other.ID == b.ID || isSameLoss) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sameLineage reports whether two results belong to the same cluster history. Stores that received their first backups
 // separately use different lineage names for one history, so a shared backup ID also counts as a match.
 func sameLineage(a, b *answer) bool {
-	ours, theirs := a.Backup.Cluster.Lineage, b.Backup.Cluster.Lineage
+	ours := a.Backup.Cluster.Lineage
+	theirs := b.Backup.Cluster.Lineage
 	if ours == theirs {
 		return true
 	}
@@ -131,10 +139,17 @@ func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
 	if q.Unattended || newest.Backup.Cluster.Lineage == q.Standby {
 		return true
 	}
-	return !q.HasMoment() && !slices.ContainsFunc(found, func(a *answer) bool {
+	if q.HasMoment() {
+		return false
+	}
+
+	for _, a := range found {
 		isKnown := slices.ContainsFunc(newest.listed, func(l snapshot.Listing) bool { return l.Lineage == a.Backup.Cluster.Lineage })
-		return !isKnown && !sameLineage(newest, a)
-	})
+		if !isKnown && !sameLineage(newest, a) {
+			return false
+		}
+	}
+	return true
 }
 
 // newestOf returns the result with the latest date, or nil if found is empty.
@@ -160,13 +175,17 @@ func (s *Stores) continued(ctx context.Context, q Query, found []*answer) *answe
 		return nil
 	}
 
-	return newestOf(slices.DeleteFunc(slices.Clone(found), func(a *answer) bool {
+	var matching []*answer
+	for _, a := range found {
 		one := &Stores{Open: []Store{a.Store}, Limit: cmp.Or(s.Limit, patience), Log: s.Log}
 		same := ask(ctx, one, func(ctx context.Context, _ Store) (bool, error) {
 			return a.Catalog.SameLife(ctx, a.Backup, q.Live(ctx))
 		})
-		return !same[0].value
-	}))
+		if same[0].value {
+			matching = append(matching, a)
+		}
+	}
+	return newestOf(matching)
 }
 
 // severalLineages returns an error that lists the lineages of all stores, and asks the user to choose one.

@@ -39,14 +39,16 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	var check snapshot.Check
 	switch {
 	case s.Backup.Files == nil:
-		check.Verdict, check.Detail = snapshot.NotAsked, "the backup includes no host files; a new host needs "+nameKeys(uses)
+		check.Verdict = snapshot.NotAsked
+		check.Detail = "the backup includes no host files; a new host needs " + nameKeys(uses)
 	case isUnknown:
 		check = s.judgeUnreadFiles(ctx, uses)
 	default:
 		check = judgeKeys(uses)
 	}
 
-	check.Name, check.Seconds = snapshot.RungEncryption, s.now().Sub(start).Seconds()
+	check.Name = snapshot.RungEncryption
+	check.Seconds = s.now().Sub(start).Seconds()
 	return snapshot.Checks{check}, nil
 }
 
@@ -98,7 +100,8 @@ func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 		case u.Unread > 0:
 			lacking = append(lacking, "the host files in the backup do not contain encryption key "+key)
 		default:
-			proven, decrypted = append(proven, u), decrypted+u.Objects
+			proven = append(proven, u)
+			decrypted += u.Objects
 		}
 	}
 

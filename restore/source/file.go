@@ -46,11 +46,13 @@ func fromFile(s *file, identities func() (*seal.Identities, error), now func() t
 	}
 	defer f.close()
 
-	if s.packed, err = foreign.IsPacked(f.content); err != nil {
+	s.packed, err = foreign.IsPacked(f.content)
+	if err != nil {
 		return nil, err
 	}
 	if s.packed {
-		if s.identities, err = identities(); err != nil {
+		s.identities, err = identities()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -163,10 +165,12 @@ func (s *file) hasKubernetes(ctx context.Context) bool {
 	}
 
 	// Read only the oldest records. Errors are ignored here, because the restore reports a damaged db.
-	found, left := false, 1000
+	found := false
+	left := 1000
 	_ = db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		found = bytes.HasPrefix(r.Key, kubernetesPrefix)
-		if left--; found || left == 0 {
+		left--
+		if found || left == 0 {
 			return errEnough
 		}
 		return nil
@@ -218,9 +222,16 @@ func verifyPlain(ctx context.Context, r io.ReaderAt, size int64, closeFile func(
 func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() time.Time) (*Opened, error) {
 	start := now()
 	size, err := s.size(ctx)
-	check := snapshot.Check{Name: snapshot.RungStored, Verdict: snapshot.Match, Detail: fmt.Sprintf("unpacked to %d bytes", size), Seconds: now().Sub(start).Seconds()}
+	check := snapshot.Check{
+		Name:    snapshot.RungStored,
+		Verdict: snapshot.Match,
+		Detail:  fmt.Sprintf("unpacked to %d bytes", size),
+		Seconds: now().Sub(start).Seconds(),
+	}
 	if errors.Is(err, fail.ErrVerification) {
-		check.Verdict, check.Detail, check.Hint = snapshot.Mismatch, err.Error(), fail.Hint(err)
+		check.Verdict = snapshot.Mismatch
+		check.Detail = err.Error()
+		check.Hint = fail.Hint(err)
 		return &Opened{Verification: &snapshot.Verification{Checks: snapshot.Checks{check}}}, nil
 	}
 	if err != nil {

@@ -108,9 +108,11 @@ func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other
 		return
 	}
 
-	level, age := slog.LevelInfo, "older"
+	level := slog.LevelInfo
+	age := "older"
 	if other.Started.After(choice.Backup.Started) {
-		level, age = slog.LevelWarn, "NEWER"
+		level = slog.LevelWarn
+		age = "NEWER"
 	} else if p.ForRestore {
 		level = slog.LevelWarn
 	}

@@ -45,7 +45,8 @@ func findOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.B
 	lineages, listErr := catalog.LineagesElsewhere(ctx, b.Cluster.ID)
 	for _, name := range slices.Sorted(maps.Keys(lineages)) {
 		other := *catalog
-		other.Cluster, other.Lineage = name, ""
+		other.Cluster = name
+		other.Lineage = ""
 		found, err := compareName(ctx, &other, lineages[name], b)
 		if err != nil {
 			return first, err
@@ -78,7 +79,8 @@ func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string
 	}
 
 	goesOn := found.Backup.ID != heir.ID || found.Backup.Started.Sub(b.Started) > maxSkipped
-	return &OtherName{other.Cluster, found.Backup, goesOn && !wroteBefore && !isElsewhere}, nil
+	hasMoved := goesOn && !wroteBefore && !isElsewhere
+	return &OtherName{Name: other.Cluster, Newest: found.Backup, HasMoved: hasMoved}, nil
 }
 
 // findHeir returns a newer backup that continues the history of b, or nil. In each lineage, it reads only the first backup
@@ -86,7 +88,8 @@ func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string
 func findHeir(
 	ctx context.Context, other snapshot.Catalog, lineages []string, b *snapshot.Backup,
 ) (heir *snapshot.Backup, wroteBefore bool, _ error) {
-	for _, other.Lineage = range lineages {
+	for _, lineage := range lineages {
+		other.Lineage = lineage
 		listed, err := other.Index(ctx)
 		if err != nil {
 			return nil, false, err

@@ -10,11 +10,13 @@ import (
 // HighestRevision returns the highest revision of the cluster's backups, across all lineages and stores. s must come from
 // [Choice.Source].
 func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
-	for _, r := range ask(ctx, s.Choice.stores, func(ctx context.Context, store Store) ([]snapshot.Listing, error) {
+	replies := ask(ctx, s.Choice.stores, func(ctx context.Context, store Store) ([]snapshot.Listing, error) {
 		all := *store.Catalog
 		all.Lineage = ""
 		return all.Index(ctx)
-	}) {
+	})
+
+	for _, r := range replies {
 		if r.err != nil { // do not skip the store, because the user has not been warned about it
 			return 0, fmt.Errorf("cannot determine the cluster's highest revision: %w", r.err)
 		}

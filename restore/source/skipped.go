@@ -15,13 +15,16 @@ const maxSkipped = 24 * time.Hour
 // Outlived returns the newest suspicious backup that the choice skips, if the skipped suspicious backups span more than a
 // day. Otherwise it returns nil.
 func (c *Choice) Outlived() *snapshot.Backup {
-	skipped := slices.DeleteFunc(append(slices.Clone(c.Later), c.Fork()), func(b *snapshot.Backup) bool {
+	var skipped []*snapshot.Backup
+	for _, b := range append(slices.Clone(c.Later), c.Fork()) {
 		if b == nil || b.Trusted() {
-			return true
+			continue
 		}
 		isReplayed := c.Moment != nil && b.Cluster.Lineage == c.Backup.Cluster.Lineage && b.Revision <= c.Revision
-		return isReplayed
-	})
+		if !isReplayed {
+			skipped = append(skipped, b)
+		}
+	}
 	if len(skipped) == 0 {
 		return nil
 	}
@@ -78,8 +81,10 @@ func (c *Choice) Alternatives(ctx context.Context) (found Alternatives) {
 	for _, l := range listed {
 		began, _ := l.Began()
 		isEarlier := l.Lineage == c.Backup.Cluster.Lineage && began.Before(c.Backup.Started.Truncate(time.Second))
-		if revision := snapshot.HighestRevision([]snapshot.Listing{l}); isEarlier && revision > c.Revision && revision >= highest {
-			found.Higher, highest = l.ID, revision
+		revision := snapshot.HighestRevision([]snapshot.Listing{l})
+		if isEarlier && revision > c.Revision && revision >= highest {
+			found.Higher = l.ID
+			highest = revision
 		}
 	}
 

@@ -67,8 +67,11 @@ func (s *Source) Verify(ctx context.Context, spoolDir string) (*Opened, error) {
 	}
 
 	in, err := s.verify(ctx, spoolDir)
-	if err != nil || s.Moment == nil || in.Plain == nil || in.Checks.ContentErr() != nil {
+	if err != nil || s.Moment == nil {
 		return in, err
+	}
+	if in.Plain == nil || in.Checks.ContentErr() != nil {
+		return in, nil
 	}
 	return s.cut(ctx, in, spoolDir)
 }

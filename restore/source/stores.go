@@ -90,7 +90,8 @@ func Read[T any](ctx context.Context, s *Stores, read func(context.Context, Stor
 		if r.err != nil {
 			s.Failed = append(s.Failed, Passed{URL: s.Open[i].URL, Reason: r.err})
 		} else {
-			open, results = append(open, s.Open[i]), append(results, r.value)
+			open = append(open, s.Open[i])
+			results = append(results, r.value)
 		}
 	}
 
