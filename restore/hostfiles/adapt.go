@@ -55,7 +55,8 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 	})
 
 	for _, f := range files {
-		switch whole := beside(f, id); {
+		whole := beside(f, id)
+		switch {
 		case !p.installer.IsConfig(f.Name) || isOnHost(f):
 		case hasOwn: // even a drop-in file would override the addresses of this host
 			f = whole
@@ -64,8 +65,10 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 				"configuration",
 				"from", f.Name)
 		default:
-			if data, removed := p.withoutOtherHost(ctx, f.Data); len(removed) > 0 {
-				f.Data, adapted = data, append(adapted, whole)
+			data, removed := p.withoutOtherHost(ctx, f.Data)
+			if len(removed) > 0 {
+				f.Data = data
+				adapted = append(adapted, whole)
 				p.log.Warn("settings specific to the old host were omitted: add the equivalent settings for this host", "file",
 					f.Name, "keys", strings.Join(removed, ","))
 			}
@@ -80,11 +83,13 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 // refuse it.
 func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, removed []string) {
 	var document yaml.Node
-	if yaml.Unmarshal(config, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+	err := yaml.Unmarshal(config, &document)
+	if err != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
 		return config, nil
 	}
 
-	r, mapping := p.installer.Recovery, document.Content[0]
+	r := p.installer.Recovery
+	mapping := document.Content[0]
 	pairs := slices.Collect(slices.Chunk(mapping.Content, 2))
 	isSameNode := slices.ContainsFunc(pairs, func(pair []*yaml.Node) bool {
 		address, _, _ := strings.Cut(slices.Concat(pair[1].Content, pair[1:])[0].Value, ",") // a list of addresses counts as its first entry
@@ -93,7 +98,9 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 
 	mapping.Content = nil
 	for _, pair := range pairs {
-		if key := strings.TrimSuffix(pair[0].Value, "+"); slices.Contains(r.Join, key) || !isSameNode && slices.Contains(r.OfNode, key) {
+		key := strings.TrimSuffix(pair[0].Value, "+")
+		isOfOtherNode := !isSameNode && slices.Contains(r.OfNode, key)
+		if slices.Contains(r.Join, key) || isOfOtherNode {
 			removed = append(removed, key)
 		} else {
 			mapping.Content = append(mapping.Content, pair...)
@@ -118,7 +125,8 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 	}
 
 	// The error can be ignored, because the caller has just read the file.
-	switch there, _ := textfile.Read(f.Name); {
+	there, _ := textfile.Read(f.Name)
+	switch {
 	case plain(there) == plain(f.Data):
 		return Same, nil
 	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
