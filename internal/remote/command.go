@@ -142,14 +142,22 @@ func (s *server) Run(r Request, result *Result) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 
 	env, err := r.writeTo(dir)
-	if r.Spool.isSpareBetter() && os.MkdirAll(r.Spool.Spare, 0o700) == nil {
-		env, s.temporary = append(env, "TMPDIR="+r.Spool.Spare), append(s.temporary, r.Spool.Spare)
+	if r.Spool.isSpareBetter() {
+		mkdirErr := os.MkdirAll(r.Spool.Spare, 0o700)
+		if mkdirErr == nil {
+			env = append(env, "TMPDIR="+r.Spool.Spare)
+			s.temporary = append(s.temporary, r.Spool.Spare)
+		}
 	}
 
-	for i := 0; i < len(r.Commands) && err == nil && result.Failure == nil; i++ {
+	for _, c := range r.Commands {
+		if err != nil || result.Failure != nil {
+			break
+		}
+
 		var stdout []byte
-		c := r.Commands[i]
-		if stdout, result.Failure = s.run(ctx, c, dir, env); c.Stdout == "" {
+		stdout, result.Failure = s.run(ctx, c, dir, env)
+		if c.Stdout == "" {
 			result.Stdout += string(stdout)
 		} else {
 			err = os.WriteFile(filepath.Join(dir, c.Stdout), stdout, 0o600)
@@ -163,7 +171,8 @@ const grace = 2 * time.Second
 
 // run runs one command in dir, and returns its standard output.
 func (s *server) run(ctx context.Context, c Command, dir string, env []string) ([]byte, *Failure) {
-	program, isOwn := c.Args[0], c.Args[0] == "etcdha"
+	program := c.Args[0]
+	isOwn := program == "etcdha"
 	if isOwn {
 		program = s.self
 	}
@@ -174,7 +183,11 @@ func (s *server) run(ctx context.Context, c Command, dir string, env []string) (
 	defer s.stderr.Store(nil)
 
 	cmd := exec.CommandContext(ctx, program, c.Args[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, env, &stdout, stderr, grace
+	cmd.Dir = dir
+	cmd.Env = env
+	cmd.Stdout = &stdout
+	cmd.Stderr = stderr
+	cmd.WaitDelay = grace
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGTERM) } // also signals the children
 
 	ended, err := tied.Start(cmd)
@@ -253,13 +266,18 @@ func (m *messages) Write(p []byte) (int, error) {
 	m.partial = last[:min(len(last), maxLine)]
 
 	for _, line := range lines[:len(lines)-1] {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 {
+			continue
+		}
+
 		var record struct {
 			Level slog.Level
 			Failure
 		}
-		switch line = bytes.TrimSpace(line); {
-		case len(line) == 0:
-		case json.Unmarshal(line, &record) != nil:
+		err := json.Unmarshal(line, &record)
+		switch {
+		case err != nil:
 			m.lines = append(m.lines[max(0, len(m.lines)+1-keptLines):], string(line))
 		case record.Level == slog.LevelError:
 			m.failure = &record.Failure

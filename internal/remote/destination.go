@@ -17,7 +17,8 @@ type Destination struct {
 func ParseDestination(s string) (d Destination) {
 	d.Host = strings.TrimPrefix(s, "ssh://")
 	if at := strings.LastIndexByte(d.Host, '@'); at >= 0 {
-		d.User, d.Host = d.Host[:at], d.Host[at+1:]
+		d.User = d.Host[:at]
+		d.Host = d.Host[at+1:]
 	}
 	if host, port, err := net.SplitHostPort(d.Host); err == nil {
 		d.Host, d.Port = host, port

@@ -68,7 +68,8 @@ const (
 // Lock takes the lock of the host. If another connection does not release the lock in time, Lock returns that holder.
 func (c *Conn) Lock(ctx context.Context, self Holder) (other Holder, isLocked bool, err error) {
 	var others []Holder
-	if err = c.call(ctx, "Lock", self, &others); len(others) > 0 {
+	err = c.call(ctx, "Lock", self, &others)
+	if len(others) > 0 {
 		return others[0], false, err
 	}
 	return other, err == nil, err
@@ -80,7 +81,8 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 	defer s.running.Unlock()
 
 	for waited := time.Duration(0); ; waited += lockPause {
-		if s.lock, err = filelock.Open(s.lockFile, os.O_CREATE|os.O_RDWR); err == nil {
+		s.lock, err = filelock.Open(s.lockFile, os.O_CREATE|os.O_RDWR)
+		if err == nil {
 			go s.showLock()
 			return errors.Join(s.lock.Truncate(0), json.NewEncoder(s.lock).Encode(self))
 		}
@@ -92,7 +94,8 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 		data, _ := textfile.Read(s.lockFile)
 		_ = json.Unmarshal(data, &holder) // the holder may not have written the file yet
 		isLater := self.Since.After(holder.Since)
-		if holder.IsOf(self) || isLater && waited >= laterWaits || waited >= earlierWaits {
+		hasTimedOut := (isLater && waited >= laterWaits) || waited >= earlierWaits
+		if holder.IsOf(self) || hasTimedOut {
 			*others = []Holder{holder}
 			return nil
 		}

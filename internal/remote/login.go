@@ -202,7 +202,8 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 
 // explain returns the error for a failed login. said is the end of the login's output.
 func (d Destination) explain(status, said string) error {
-	switch status, system, _ := strings.Cut(status, " "); status {
+	status, system, _ := strings.Cut(status, " ")
+	switch status {
 	case statusMissing:
 		return missingError(system)
 	case statusNoSudo:
@@ -233,9 +234,11 @@ const closeTimeout = 3 * grace
 
 func start(cmd *exec.Cmd) (p *process, err error) {
 	p = &process{cmd: cmd}
-	cmd.Stderr, cmd.WaitDelay = &p.stderr, closeTimeout // ssh to a jump host can keep stderr open
+	cmd.Stderr = &p.stderr
+	cmd.WaitDelay = closeTimeout // ssh to a jump host can keep stderr open
 
-	if p.stdin, err = cmd.StdinPipe(); err != nil {
+	p.stdin, err = cmd.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	stdout, err := cmd.StdoutPipe()
@@ -255,7 +258,8 @@ func (p *process) readStatus() (status, printed string) {
 		if status, ok := strings.CutPrefix(line, statusPrefix); ok {
 			return strings.TrimSpace(status), ""
 		}
-		if printed = cmp.Or(strings.TrimSpace(line), printed); err != nil {
+		printed = cmp.Or(strings.TrimSpace(line), printed)
+		if err != nil {
 			return "", printed
 		}
 	}
@@ -276,7 +280,8 @@ func (p *process) hangUp() { go p.end() }
 func (p *process) end() {
 	p.ended.Do(func() {
 		_ = p.stdin.Close()
-		defer time.AfterFunc(closeTimeout, func() { _ = p.cmd.Process.Kill() }).Stop()
+		killTimer := time.AfterFunc(closeTimeout, func() { _ = p.cmd.Process.Kill() })
+		defer killTimer.Stop()
 		_ = p.cmd.Wait() // the output says more than the exit code
 	})
 }

@@ -76,7 +76,8 @@ func (c *Conn) call(ctx context.Context, method string, request, reply any) erro
 func (c *Conn) watch() {
 	for range time.Tick(heartbeat) {
 		var line string
-		if c.client.Call("host.Progress", true, &line) != nil {
+		err := c.client.Call("host.Progress", true, &line)
+		if err != nil {
 			return
 		}
 		if report := c.progress.Load(); report != nil {

@@ -67,7 +67,10 @@ func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) er
 	for _, dir := range s.temporary {
 		_ = os.RemoveAll(dir) // the next connection tries again
 	}
-	_, _ = s.lock.Truncate(0), s.lock.Close() // harmless if s.lock is nil
+
+	// Release the lock of the host. Both calls are harmless if s.lock is nil.
+	_ = s.lock.Truncate(0)
+	_ = s.lock.Close()
 	return nil
 }
 

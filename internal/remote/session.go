@@ -65,7 +65,8 @@ func (s *Session) Parse(typed string) Destination {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.like.User, s.like.Port = cmp.Or(s.like.User, d.User), cmp.Or(s.like.Port, d.Port)
+	s.like.User = cmp.Or(s.like.User, d.User)
+	s.like.Port = cmp.Or(s.like.Port, d.Port)
 	return d
 }
 
@@ -102,7 +103,8 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 	for _, way := range s.Ways(t) {
 		m, err := s.login(ctx, way)
 		if err == nil && t.Check != nil {
-			if err = t.Check(m, way); err != nil {
+			err = t.Check(m, way)
+			if err != nil {
 				s.release(m)
 			}
 		}
@@ -123,8 +125,9 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 // login connects to d and locks the host. If the session already has a connection to that host, login returns the existing
 // Machine.
 func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
-	if m := s.use(func(_ int, m *Machine) bool { return m.users > 0 && m.Destination == d }); m != nil {
-		return m, nil
+	existing := s.use(func(_ int, m *Machine) bool { return m.users > 0 && m.Destination == d })
+	if existing != nil {
+		return existing, nil
 	}
 
 	m, err := s.dial(ctx, d)
@@ -134,10 +137,12 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 
 	self := s.Holder
 	s.mu.Lock()
-	self.Login, s.machines = len(s.machines), append(s.machines, m)
+	self.Login = len(s.machines)
+	s.machines = append(s.machines, m)
 	s.mu.Unlock()
 
-	holder, isLocked := self, self.Since.IsZero()
+	holder := self
+	isLocked := self.Since.IsZero() // a session that takes no locks proceeds as if it held the lock
 	if !isLocked {
 		holder, isLocked, err = m.Lock(ctx, self)
 	}
@@ -149,8 +154,9 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 
 	// If this session holds the lock, use the connection that took it. That may be an earlier connection under another
 	// name.
-	if m := s.use(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login }); m != nil || err != nil {
-		return m, err
+	locked := s.use(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login })
+	if locked != nil || err != nil {
+		return locked, err
 	}
 
 	if m.IsHere {

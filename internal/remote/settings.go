@@ -56,7 +56,8 @@ func (l *Login) WithUser(user, password string) *Login {
 	if l != nil {
 		login = *l
 	}
-	login.User, login.Password = user, password
+	login.User = user
+	login.Password = password
 	return &login
 }
 

@@ -20,7 +20,8 @@ type caller struct {
 func sudoCaller() *caller {
 	uid, uidErr := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
 	gid, gidErr := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
-	if isKnown := uidErr == nil && gidErr == nil; !isKnown || uid == 0 || os.Geteuid() != 0 {
+	isKnown := uidErr == nil && gidErr == nil
+	if !isKnown || uid == 0 || os.Geteuid() != 0 {
 		return nil
 	}
 
