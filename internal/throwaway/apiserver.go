@@ -71,7 +71,8 @@ func (c *Cluster) StartAPIServer(ctx context.Context, command []string) error {
 	if err := c.writeAPIServerFiles(a, dir); err != nil {
 		return err
 	}
-	if a.client, err = c.adminClient(); err != nil {
+	a.client, err = c.adminClient()
+	if err != nil {
 		return err
 	}
 
@@ -91,7 +92,8 @@ func (c *Cluster) StartAPIServer(ctx context.Context, command []string) error {
 }
 
 func (c *Cluster) apiserverFlags(dir string, port int) []string {
-	cert, key := filepath.Join(c.Dir, memberCert), filepath.Join(c.Dir, memberKey)
+	cert := filepath.Join(c.Dir, memberCert)
+	key := filepath.Join(c.Dir, memberKey)
 	return []string{
 		fmt.Sprintf("--secure-port=%d", port),
 		"--cert-dir=" + dir,
@@ -121,7 +123,7 @@ func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 		return []any{map[string]any{"name": "throwaway", kind: content}}
 	}
 
-	for file, content := range map[string]map[string]any{
+	files := map[string]map[string]any{
 		filepath.Join(dir, egressConfig): {
 			"apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
 			"egressSelections": []any{
@@ -137,7 +139,9 @@ func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 			}),
 			"contexts": named("context", map[string]any{"cluster": "throwaway", "user": "throwaway"}),
 		},
-	} {
+	}
+
+	for file, content := range files {
 		data, err := yaml.Marshal(content)
 		if err == nil {
 			err = os.WriteFile(file, data, 0o600)
@@ -238,7 +242,8 @@ func (a *APIServer) request(ctx context.Context, path string, read func(io.Reade
 
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	status := &StatusError{Code: resp.StatusCode}
-	if json.Unmarshal(answer, status) != nil || status.Message == "" {
+	decodeErr := json.Unmarshal(answer, status)
+	if decodeErr != nil || status.Message == "" {
 		status.Message = resp.Status + ": " + failedChecks(string(answer))
 	}
 	return errors.Join(err, status)

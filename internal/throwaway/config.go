@@ -88,7 +88,8 @@ func writeCertificates(dir string, now time.Time, validFor time.Duration) error 
 		return err
 	}
 	ca := certificate("etcdha throwaway CA", now, validFor)
-	ca.IsCA, ca.BasicConstraintsValid = true, true
+	ca.IsCA = true
+	ca.BasicConstraintsValid = true
 	ca.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
 	if err != nil {

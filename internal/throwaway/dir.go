@@ -50,7 +50,8 @@ func Sweep(parent string) (removed []string) {
 		if !e.IsDir() || !strings.HasPrefix(e.Name(), dirPrefix) || !abandoned(dir) {
 			continue
 		}
-		if os.RemoveAll(dir) == nil {
+		err := os.RemoveAll(dir)
+		if err == nil {
 			removed = append(removed, dir)
 		}
 	}

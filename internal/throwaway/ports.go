@@ -28,7 +28,8 @@ func FreePorts(n int) (ports []int, release func(), err error) {
 		port := firstPort + rand.IntN(lastPort-firstPort+1)
 		c, err := reserve(port)
 		if err == nil {
-			held, ports = append(held, c), append(ports, port)
+			held = append(held, c)
+			ports = append(ports, port)
 		} else if tries > 100*n {
 			release()
 			return nil, nil, fmt.Errorf("find a free port: %w", err)

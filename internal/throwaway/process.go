@@ -22,7 +22,8 @@ type process struct {
 // start runs the command in args, and sends its output to log. The command's environment consists of PATH, TMPDIR and env.
 func start(args, env []string, log *os.File) (*process, error) {
 	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec // the caller's own etcd
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 
 	// Do not pass on this process's environment. It may contain secrets, and etcd would read flags from it.
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir()}, env...)
