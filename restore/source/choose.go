@@ -107,7 +107,7 @@ func (s *Stores) Choose(ctx context.Context, q Query) (*Choice, error) {
 		q.Live = func(context.Context) *pb.StatusResponse { return once() }
 	}
 
-	all := s.answers(ctx, q)
+	all := s.queryStores(ctx, q)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -115,45 +115,45 @@ func (s *Stores) Choose(ctx context.Context, q Query) (*Choice, error) {
 		return nil, err
 	}
 
-	rivals, err := s.ofOneLineage(ctx, q, all)
+	ranked, err := s.selectLineage(ctx, q, all)
 	if err != nil {
 		return nil, err
 	}
-	if len(rivals) == 0 {
-		return nil, s.whyNone(all)
+	if len(ranked) == 0 {
+		return nil, s.noCandidateError(all)
 	}
 
-	slices.SortStableFunc(rivals, func(a, b *answer) int { return q.compare(b, a) })
-	best := rivals[0]
+	slices.SortStableFunc(ranked, func(a, b *candidate) int { return q.compare(b, a) })
+	best := ranked[0]
 	choice := best.Choice
 
 	choice.Passed = slices.Clone(s.Failed)
 	for _, a := range all {
 		choice.addPassed(a)
-		choice.addDoubts(q, best, a)
+		choice.addDataLoss(q, best, a)
 	}
 
-	for _, a := range rivals[1:] {
-		isCutAlike := !q.HasMoment() || (a.Moment == nil) == (best.Moment == nil)
-		if a.Backup.ID == best.Backup.ID && a.Revision == best.Revision && isCutAlike {
+	for _, a := range ranked[1:] {
+		isSameKind := !q.HasMoment() || (a.Moment == nil) == (best.Moment == nil)
+		if a.Backup.ID == best.Backup.ID && a.Revision == best.Revision && isSameKind {
 			choice.Copies = append(choice.Copies, &a.Choice)
 		}
 	}
 
-	if doubt := cmp.Or(choice.Damage, choice.Unread, choice.Unreadable); doubt != nil && !q.Tolerant && !q.Unattended {
-		return nil, doubt
+	if lossErr := cmp.Or(choice.Damage, choice.Unread, choice.Unreadable); lossErr != nil && !q.Tolerant && !q.Unattended {
+		return nil, lossErr
 	}
 	return &choice, nil
 }
 
-// answers runs the query in every open store, and moves the stores that fail to s.Failed. A store does not count as failed
+// queryStores runs the query in every open store, and moves the stores that fail to s.Failed. A store does not count as failed
 // if the requested data is merely missing or damaged.
-func (s *Stores) answers(ctx context.Context, q Query) (all []*answer) {
-	asked := s.Open
-	replies := ask(ctx, s, func(ctx context.Context, store Store) (*answer, error) {
-		own := *store.Catalog // a copy, because the query may restrict the catalog to one lineage
-		a := &answer{Choice: Choice{Store: Store{store.URL, &own}, stores: s}}
-		if len(asked) > 1 {
+func (s *Stores) queryStores(ctx context.Context, q Query) (all []*candidate) {
+	queried := s.Open
+	replies := callAll(ctx, s, func(ctx context.Context, store Store) (*candidate, error) {
+		catalog := *store.Catalog // a copy, because the query may restrict the catalog to one lineage
+		a := &candidate{Choice: Choice{Store: Store{store.URL, &catalog}, stores: s}}
+		if len(queried) > 1 {
 			return a, a.readToCompare(ctx, q)
 		}
 		return a, a.read(ctx, q)
@@ -164,40 +164,40 @@ func (s *Stores) answers(ctx context.Context, q Query) (all []*answer) {
 		isAnswer := r.err == nil || errors.Is(r.err, fail.ErrUsage) || errors.Is(r.err, fail.ErrVerification)
 		hasFailed := r.value == nil || (!isAnswer && r.value.found.Doubt == nil)
 		if hasFailed {
-			s.Failed = append(s.Failed, Passed{URL: asked[i].URL, Reason: r.err})
+			s.Failed = append(s.Failed, Passed{URL: queried[i].URL, Reason: r.err})
 			continue
 		}
 
 		r.value.err = r.err
-		s.Open = append(s.Open, asked[i])
+		s.Open = append(s.Open, queried[i])
 		all = append(all, r.value)
 	}
 	return all
 }
 
-// whyNone explains why no store has a result. If any store has failed, it reports only the failures, because a failed store
+// noCandidateError explains why no store has a result. If any store has failed, it reports only the failures, because a failed store
 // may hold the backup that the other stores lack.
-func (s *Stores) whyNone(all []*answer) error {
+func (s *Stores) noCandidateError(all []*candidate) error {
 	failed := slices.Clone(s.Failed)
-	var lacking []Passed
+	var notFound []Passed
 	for _, a := range all {
 		switch {
 		case a.err == nil:
 		case !errors.Is(a.err, fail.ErrUsage):
 			failed = append(failed, Passed{Reason: a.err})
-		case len(lacking) == 0 || lacking[0].Reason.Error() != a.err.Error():
-			lacking = append(lacking, Passed{Reason: a.err})
+		case len(notFound) == 0 || notFound[0].Reason.Error() != a.err.Error():
+			notFound = append(notFound, Passed{Reason: a.err})
 		}
 	}
 
 	if len(failed) > 0 {
 		return joinReasons(failed)
 	}
-	return joinReasons(lacking)
+	return joinReasons(notFound)
 }
 
 // addPassed adds the problems and skipped backups of one store to c.Passed and c.Later.
-func (c *Choice) addPassed(a *answer) {
+func (c *Choice) addPassed(a *candidate) {
 	before := len(c.Passed)
 	for _, p := range a.found.Passed {
 		if p.Backup == nil {
@@ -215,8 +215,8 @@ func (c *Choice) addPassed(a *answer) {
 	if err := cmp.Or(a.Damage, a.Unread); err != nil && a.Store != c.Store {
 		c.Passed = append(c.Passed, Passed{URL: a.URL, Reason: err})
 	}
-	if a.broken != nil && a.Store != c.Store {
-		c.Passed = append(c.Passed, Passed{a.URL, a.Backup.ID, a.broken})
+	if a.dataErr != nil && a.Store != c.Store {
+		c.Passed = append(c.Passed, Passed{a.URL, a.Backup.ID, a.dataErr})
 	}
 
 	for _, b := range a.found.Later() {
@@ -228,28 +228,28 @@ func (c *Choice) addPassed(a *answer) {
 	slices.SortStableFunc(c.Later, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
 }
 
-// addDoubts records damage in a store that held newer data than the best result. Without this, an intact store with old
+// addDataLoss records damage in a store that held newer data than the best candidate. Without this, an intact store with old
 // data would hide the loss.
-func (c *Choice) addDoubts(q Query, best, a *answer) {
-	if slices.ContainsFunc(a.found.Passed, best.lacks) {
+func (c *Choice) addDataLoss(q Query, best, a *candidate) {
+	if slices.ContainsFunc(a.found.Passed, best.missesDataOf) {
 		c.Unreadable = cmp.Or(c.Unreadable, a.found.Doubt)
 	}
-	if q.HasMoment() && !q.isReached(best) && errors.Is(a.err, fail.ErrVerification) {
+	if q.HasMoment() && !q.isReachedBy(best) && errors.Is(a.err, fail.ErrVerification) {
 		c.Damage = cmp.Or(c.Damage, a.err)
 	}
 
 	if a.Damage == nil || a.err != nil || !sameLineage(best, a) {
 		return
 	}
-	goesOn := best.Revision > a.Revision || best.Until.After(a.Until)
+	isAhead := best.Revision > a.Revision || best.Until.After(a.Until)
 	hadMore := slices.ContainsFunc(a.History.Spans(time.Time{}), func(s changelog.Span) bool { return s.Last > best.Revision })
-	if hadMore || !goesOn {
+	if hadMore || !isAhead {
 		c.Damage = cmp.Or(c.Damage, a.Damage)
 	}
 }
 
-// lacks reports whether the skipped backup p is unreadable and holds newer data than this result.
-func (a *answer) lacks(p snapshot.Passed) bool {
+// missesDataOf reports whether the skipped backup p is unreadable and holds newer data than this candidate.
+func (a *candidate) missesDataOf(p snapshot.Passed) bool {
 	began, _ := p.Listing.Began()
 	switch {
 	case !errors.Is(p.Reason, snapshot.ErrUnreadable) || p.Listing.ID == a.Backup.ID:

@@ -12,12 +12,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// compare returns a positive number if a is a better result than b. Both results belong to one lineage, so revisions count
+// compare returns a positive number if a is a better candidate than b. Both candidates belong to one lineage, so revisions count
 // before times.
 //
 // Missing keys and damage only break ties. An older state is never chosen because a key is missing.
-func (q Query) compare(a, b *answer) int {
-	by := func(has func(*answer) bool) int {
+func (q Query) compare(a, b *candidate) int {
+	prefer := func(has func(*candidate) bool) int {
 		switch {
 		case has(a) == has(b):
 			return 0
@@ -27,23 +27,24 @@ func (q Query) compare(a, b *answer) int {
 		return -1
 	}
 
-	reach := cmp.Compare(a.Revision, b.Revision)
+	byRevision := cmp.Compare(a.Revision, b.Revision)
 	if q.HasMoment() {
 		if q.Ref == Now && a.Moment == nil { // the first backup after the moment is the closest to it
-			reach = -reach
+			byRevision = -byRevision
 		}
-		isCaptured := func(a *answer) bool { return a.Moment != nil && a.Moment.Uncaptured.IsZero() }
-		reach = cmp.Or(by(isCaptured), by(func(a *answer) bool { return a.Moment != nil }), reach)
+		isCaptured := func(a *candidate) bool { return a.Moment != nil && a.Moment.Uncaptured.IsZero() }
+		byRevision = cmp.Or(prefer(isCaptured), prefer(func(a *candidate) bool { return a.Moment != nil }), byRevision)
 	}
 
 	// An unreadable change log may hold later changes. Prefer its store, so that the caller sees the error.
-	mayGoOn := func(a *answer) bool { return a.Moment != nil || a.Unread != nil }
-	isSound := func(a *answer) bool { return a.Damage == nil }
-	return cmp.Or(reach, by(func(a *answer) bool { return a.opens }), by(isSound), a.Until.Compare(b.Until), by(mayGoOn))
+	mayHaveChanges := func(a *candidate) bool { return a.Moment != nil || a.Unread != nil }
+	isIntact := func(a *candidate) bool { return a.Damage == nil }
+	canDecrypt := func(a *candidate) bool { return a.canDecrypt }
+	return cmp.Or(byRevision, prefer(canDecrypt), prefer(isIntact), a.Until.Compare(b.Until), prefer(mayHaveChanges))
 }
 
 // checkUnique returns an error if q.Ref is a prefix of several backup IDs, counted across all stores.
-func (q Query) checkUnique(all []*answer) error {
+func (q Query) checkUnique(all []*candidate) error {
 	var ids []string
 	for _, a := range all {
 		for _, l := range a.listed {
@@ -60,18 +61,18 @@ func (q Query) checkUnique(all []*answer) error {
 	return fail.WithHint(err, "specify more characters of the id")
 }
 
-// usable returns the results that can restore the requested state.
-func (q Query) usable(all []*answer) []*answer {
-	found := slices.DeleteFunc(slices.Clone(all), func(a *answer) bool { return a.err != nil || isSuspected(a.Backup, all) })
-	if q.HasMoment() && slices.ContainsFunc(found, q.isReached) {
-		return slices.DeleteFunc(found, func(a *answer) bool { return !q.isReached(a) })
+// usable returns the candidates that can restore the requested state.
+func (q Query) usable(all []*candidate) []*candidate {
+	found := slices.DeleteFunc(slices.Clone(all), func(a *candidate) bool { return a.err != nil || isSuspiciousElsewhere(a.Backup, all) })
+	if q.HasMoment() && slices.ContainsFunc(found, q.isReachedBy) {
+		return slices.DeleteFunc(found, func(a *candidate) bool { return !q.isReachedBy(a) })
 	}
 	return found
 }
 
-// isSuspected reports whether b looks trustworthy in its own store, but another store marks it as suspicious. This happens
+// isSuspiciousElsewhere reports whether b looks trustworthy in its own store, but another store marks it as suspicious. This happens
 // if b's store was lost with the cluster, because that store then has no earlier backup that would reveal the data loss.
-func isSuspected(b *snapshot.Backup, all []*answer) bool {
+func isSuspiciousElsewhere(b *snapshot.Backup, all []*candidate) bool {
 	if b.Suspicious != "" {
 		return false
 	}
@@ -87,9 +88,9 @@ func isSuspected(b *snapshot.Backup, all []*answer) bool {
 	return false
 }
 
-// sameLineage reports whether two results belong to the same cluster history. Stores that received their first backups
+// sameLineage reports whether two candidates belong to the same cluster history. Stores that received their first backups
 // separately use different lineage names for one history, so a shared backup ID also counts as a match.
-func sameLineage(a, b *answer) bool {
+func sameLineage(a, b *candidate) bool {
 	ours := a.Backup.Cluster.Lineage
 	theirs := b.Backup.Cluster.Lineage
 	if ours == theirs {
@@ -103,39 +104,39 @@ func sameLineage(a, b *answer) bool {
 	return slices.ContainsFunc(b.listed, func(l snapshot.Listing) bool { return l.Lineage == theirs && isOurs[l.ID] })
 }
 
-// ofOneLineage chooses a lineage, and returns the usable results that belong to it. It applies the same rules as the choice
+// selectLineage chooses a lineage, and returns the usable candidates that belong to it. It applies the same rules as the choice
 // among the lineages of a single store.
-func (s *Stores) ofOneLineage(ctx context.Context, q Query, all []*answer) ([]*answer, error) {
+func (s *Stores) selectLineage(ctx context.Context, q Query, all []*candidate) ([]*candidate, error) {
 	found := q.usable(all)
-	undecided := slices.IndexFunc(all, func(a *answer) bool {
+	ambiguous := slices.IndexFunc(all, func(a *candidate) bool {
 		_, several := errors.AsType[*snapshot.LineagesError](a.err)
-		return several || errors.Is(a.err, errUndecided)
+		return several || errors.Is(a.err, errAmbiguousLineage)
 	})
 
 	chosen := newestOf(found)
-	isOther := func(a *answer) bool { return !sameLineage(chosen, a) }
-	if undecided < 0 && !slices.ContainsFunc(found, isOther) {
+	isOther := func(a *candidate) bool { return !sameLineage(chosen, a) }
+	if ambiguous < 0 && !slices.ContainsFunc(found, isOther) {
 		return found, nil
 	}
 
 	// The lineages conflict. The lineage of the live cluster takes precedence over the newest lineage.
-	isSettled := undecided < 0 && q.mayTakeNewest(chosen, found)
-	if live := s.continued(ctx, q, found); live != nil || !isSettled {
+	canTakeNewest := ambiguous < 0 && q.mayTakeNewest(chosen, found)
+	if live := s.newestOfLiveLineage(ctx, q, found); live != nil || !canTakeNewest {
 		chosen = live
 	}
 
 	switch {
 	case chosen != nil:
 		return slices.DeleteFunc(found, isOther), nil
-	case undecided >= 0 && (len(all) == 1 || errors.Is(all[undecided].err, errUndecided)):
-		return nil, all[undecided].err
+	case ambiguous >= 0 && (len(all) == 1 || errors.Is(all[ambiguous].err, errAmbiguousLineage)):
+		return nil, all[ambiguous].err
 	}
-	return nil, severalLineages(all)
+	return nil, newLineagesError(all)
 }
 
-// mayTakeNewest reports whether the newest result can be chosen although other stores offer other lineages. If the store
-// with the newest result also holds those lineages, it has already compared them and rejected them.
-func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
+// mayTakeNewest reports whether the newest candidate can be chosen although other stores offer other lineages. If the store
+// with the newest candidate also holds those lineages, it has already compared them and rejected them.
+func (q Query) mayTakeNewest(newest *candidate, found []*candidate) bool {
 	if q.Unattended || newest.Backup.Cluster.Lineage == q.Standby {
 		return true
 	}
@@ -152,33 +153,33 @@ func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
 	return true
 }
 
-// newestOf returns the result with the latest date, or nil if found is empty.
-func newestOf(found []*answer) *answer {
+// newestOf returns the candidate with the latest date, or nil if found is empty.
+func newestOf(found []*candidate) *candidate {
 	if len(found) == 0 {
 		return nil
 	}
-	return slices.MaxFunc(found, func(a, b *answer) int { return a.date().Compare(b.date()) })
+	return slices.MaxFunc(found, func(a, b *candidate) int { return a.date().Compare(b.date()) })
 }
 
 // date returns the time by which lineages are ordered. It may be up to an hour in the future, as for the lineages of a
 // single store.
-func (a *answer) date() time.Time {
+func (a *candidate) date() time.Time {
 	if began := a.Backup.Started; began.After(a.Until) && !a.Catalog.IsFarFuture(began) {
 		return began
 	}
 	return a.Until
 }
 
-// continued returns the newest result that belongs to the lineage of the live cluster, or nil.
-func (s *Stores) continued(ctx context.Context, q Query, found []*answer) *answer {
+// newestOfLiveLineage returns the newest candidate that belongs to the lineage of the live cluster, or nil.
+func (s *Stores) newestOfLiveLineage(ctx context.Context, q Query, found []*candidate) *candidate {
 	if q.Live == nil || len(found) == 0 || q.Live(ctx) == nil {
 		return nil
 	}
 
-	var matching []*answer
+	var matching []*candidate
 	for _, a := range found {
-		one := &Stores{Open: []Store{a.Store}, Limit: cmp.Or(s.Limit, patience), Log: s.Log}
-		same := ask(ctx, one, func(ctx context.Context, _ Store) (bool, error) {
+		one := &Stores{Open: []Store{a.Store}, Limit: cmp.Or(s.Limit, unresponsiveTimeout), Log: s.Log}
+		same := callAll(ctx, one, func(ctx context.Context, _ Store) (bool, error) {
 			return a.Catalog.SameLife(ctx, a.Backup, q.Live(ctx))
 		})
 		if same[0].value {
@@ -188,13 +189,13 @@ func (s *Stores) continued(ctx context.Context, q Query, found []*answer) *answe
 	return newestOf(matching)
 }
 
-// severalLineages returns an error that lists the lineages of all stores, and asks the user to choose one.
-func severalLineages(all []*answer) error {
+// newLineagesError returns an error that lists the lineages of all stores, and asks the user to choose one.
+func newLineagesError(all []*candidate) error {
 	several := &snapshot.LineagesError{Cluster: all[0].Catalog.Cluster}
 	var backups []*snapshot.Backup
 	for _, a := range all {
-		if own, ok := errors.AsType[*snapshot.LineagesError](a.err); ok {
-			backups = append(backups, own.Newest...)
+		if storeErr, ok := errors.AsType[*snapshot.LineagesError](a.err); ok {
+			backups = append(backups, storeErr.Newest...)
 			several.InOneStore = true
 		} else if a.err == nil {
 			backups = append(backups, a.Backup)

@@ -40,11 +40,11 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	switch {
 	case s.Backup.Files == nil:
 		check.Verdict = snapshot.NotAsked
-		check.Detail = "the backup includes no host files; a new host needs " + nameKeys(uses)
+		check.Detail = "the backup includes no host files; a new host needs " + describeKeys(uses)
 	case isUnknown:
-		check = s.judgeUnreadFiles(ctx, uses)
+		check = s.unreadFilesCheck(ctx, uses)
 	default:
-		check = judgeKeys(uses)
+		check = keyCheck(uses)
 	}
 
 	check.Name = snapshot.RungEncryption
@@ -52,9 +52,9 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	return snapshot.Checks{check}, nil
 }
 
-// judgeUnreadFiles returns the result of the encryption check for a backup whose host files cannot be read. If the last
+// unreadFilesCheck returns the result of the encryption check for a backup whose host files cannot be read. If the last
 // rehearsal found missing keys, that result is repeated, because only the newest report counts.
-func (s *Source) judgeUnreadFiles(ctx context.Context, uses []kubernetes.KeyUse) snapshot.Check {
+func (s *Source) unreadFilesCheck(ctx context.Context, uses []kubernetes.KeyUse) snapshot.Check {
 	// The error can be ignored, because another check covers unreadable reports.
 	if last, _ := s.Catalog.LatestReport(ctx, s.Backup, snapshot.ReportRehearsal); last != nil {
 		if i := slices.IndexFunc(last.Checks, func(c snapshot.Check) bool { return c.LacksKeys }); i >= 0 {
@@ -62,7 +62,7 @@ func (s *Source) judgeUnreadFiles(ctx context.Context, uses []kubernetes.KeyUse)
 		}
 	}
 
-	detail := "the host files in the backup cannot be read here; a new host needs " + nameKeys(uses)
+	detail := "the host files in the backup cannot be read here; a new host needs " + describeKeys(uses)
 	return snapshot.Check{Verdict: snapshot.NotComparable, Detail: detail, FilesUnread: true}
 }
 
@@ -84,10 +84,10 @@ func (s *Source) KeptFiles(ctx context.Context) (map[string][]byte, error) {
 	return files, err
 }
 
-// judgeKeys returns the result of the encryption check. The result names keys, but no objects or files, because reports are
+// keyCheck returns the result of the encryption check. The result names keys, but no objects or files, because reports are
 // stored unencrypted.
-func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
-	var lacking, plugins []string
+func keyCheck(uses []kubernetes.KeyUse) snapshot.Check {
+	var missing, plugins []string
 	var proven []kubernetes.KeyUse
 	var decrypted int64
 	for _, u := range uses {
@@ -96,29 +96,29 @@ func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 		case u.IsKMS:
 			plugins = append(plugins, "backups cannot include the key used by KMS plugin "+key)
 		case u.Differs:
-			lacking = append(lacking, "the host files in the backup contain a different encryption key named "+key)
+			missing = append(missing, "the host files in the backup contain a different encryption key named "+key)
 		case u.Unread > 0:
-			lacking = append(lacking, "the host files in the backup do not contain encryption key "+key)
+			missing = append(missing, "the host files in the backup do not contain encryption key "+key)
 		default:
 			proven = append(proven, u)
 			decrypted += u.Objects
 		}
 	}
 
-	check := snapshot.Check{Verdict: snapshot.Match, LacksKeys: len(lacking) > 0}
-	parts := slices.Concat(lacking, plugins)
+	check := snapshot.Check{Verdict: snapshot.Match, LacksKeys: len(missing) > 0}
+	parts := slices.Concat(missing, plugins)
 	if len(parts) > 0 {
 		check.Verdict = snapshot.NotComparable
 	}
 	if len(proven) > 0 {
 		parts = append(parts, fmt.Sprintf("the host files in the backup decrypt %s with %s", text.Count(decrypted, "object"),
-			nameKeys(proven)))
+			describeKeys(proven)))
 	}
 	check.Detail = strings.Join(parts, "; ")
 	return check
 }
 
-func nameKeys(uses []kubernetes.KeyUse) string {
+func describeKeys(uses []kubernetes.KeyUse) string {
 	var names []string
 	for _, u := range uses {
 		names = append(names, u.Name)

@@ -25,7 +25,7 @@ type file struct {
 	download   *snapshot.Spool // the content of an object from a bucket, or nil for a local file
 	packed     bool
 	identities *seal.Identities // the keys that decrypt a packed file
-	kubernetes finder           // scans a packed file while size unpacks it
+	kubernetes prefixScanner    // scans a packed file while size unpacks it
 }
 
 // FromFile returns a Source for a snapshot file. It calls identities only if the file is packed, because loading a private
@@ -125,13 +125,13 @@ func (s *file) withCopyHint(err error) error {
 // kubernetesPrefix is the default prefix of the etcd keys that kube-apiserver writes.
 var kubernetesPrefix = []byte("/registry/")
 
-// finder is an [io.Writer] that searches the written bytes for kubernetesPrefix.
-type finder struct {
+// prefixScanner is an [io.Writer] that searches the written bytes for kubernetesPrefix.
+type prefixScanner struct {
 	found bool
 	last  []byte // the last bytes written, in case the prefix spans two writes
 }
 
-func (f *finder) Write(p []byte) (int, error) {
+func (f *prefixScanner) Write(p []byte) (int, error) {
 	if f.found {
 		return len(p), nil
 	}
@@ -171,15 +171,15 @@ func (s *file) hasKubernetes(ctx context.Context) bool {
 		found = bytes.HasPrefix(r.Key, kubernetesPrefix)
 		left--
 		if found || left == 0 {
-			return errEnough
+			return errStopIteration
 		}
 		return nil
 	})
 	return found
 }
 
-// errEnough ends an iteration.
-var errEnough = errors.New("enough was read")
+// errStopIteration ends an iteration.
+var errStopIteration = errors.New("enough was read")
 
 // write writes the unpacked snapshot to w. size is the unpacked size in bytes, or 0 if that is not known yet.
 func (s *file) write(ctx context.Context, w io.Writer, size int64, report progress.Report) error {
@@ -205,12 +205,12 @@ func (s *file) verify(ctx context.Context, spoolDir string, now func() time.Time
 	if err != nil {
 		return nil, err
 	}
-	return verifyPlain(ctx, f.content, f.size, f.close, now)
+	return verifyUnpacked(ctx, f.content, f.size, f.close, now)
 }
 
-// verifyPlain verifies an unpacked snapshot. It calls closeFile if it returns an error. Otherwise [Opened.Close] calls
+// verifyUnpacked verifies an unpacked snapshot. It calls closeFile if it returns an error. Otherwise [Opened.Close] calls
 // closeFile.
-func verifyPlain(ctx context.Context, r io.ReaderAt, size int64, closeFile func() error, now func() time.Time) (*Opened, error) {
+func verifyUnpacked(ctx context.Context, r io.ReaderAt, size int64, closeFile func() error, now func() time.Time) (*Opened, error) {
 	v, err := snapshot.Verify(ctx, r, size, now)
 	if err != nil {
 		return nil, errors.Join(err, closeFile())
@@ -246,7 +246,7 @@ func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() tim
 		return nil, errors.Join(err, spool.Close())
 	}
 
-	in, err := verifyPlain(ctx, spool, size, spool.Close, now)
+	in, err := verifyUnpacked(ctx, spool, size, spool.Close, now)
 	if err == nil {
 		in.Checks = append(snapshot.Checks{check}, in.Checks...)
 	}

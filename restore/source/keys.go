@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// searchedForKeys is the number of manifests that [WithKeys] reads at most. Held backups are read even beyond this limit.
-const searchedForKeys = 20
+// maxKeyManifests is the number of manifests that [WithKeys] reads at most. Held backups are read even beyond this limit.
+const maxKeyManifests = 20
 
 // WithKeys returns the newest trusted backup before b whose host files may contain the cluster's keys, or nil. It searches
 // the lineage of b, and the lineage that b's lineage replaced.
@@ -19,13 +19,13 @@ const searchedForKeys = 20
 func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) *snapshot.Backup {
 	listed, _ := c.Index(ctx) // an error only costs the hint
 	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
-		isOwn := l.Lineage == b.Cluster.Lineage || b.Origin != nil && l.Lineage == b.Origin.Replaces
-		return !isOwn || l.ID >= b.ID || !l.HasFiles()
+		isRelated := l.Lineage == b.Cluster.Lineage || b.Origin != nil && l.Lineage == b.Origin.Replaces
+		return !isRelated || l.ID >= b.ID || !l.HasFiles()
 	})
 	slices.SortFunc(listed, func(x, y snapshot.Listing) int { return strings.Compare(y.ID, x.ID) })
 
 	for i, l := range listed {
-		if i >= searchedForKeys && !l.IsHeld() {
+		if i >= maxKeyManifests && !l.IsHeld() {
 			continue
 		}
 		older, err := c.Read(ctx, l)

@@ -51,7 +51,7 @@ type Ambiguity struct {
 // the other candidates and returns the zero value.
 func (p LatestPolicy) Check(ctx context.Context, choice *Choice) Ambiguity {
 	newer := choice.Outlived()
-	if newer != nil && p.Strict && !p.isOfAnother(ctx, choice, newer) {
+	if newer != nil && p.Strict && !p.isFromOtherCluster(ctx, choice, newer) {
 		return Ambiguity{Suspicious: newer}
 	}
 
@@ -138,9 +138,9 @@ func (p LatestPolicy) warnOfAlternatives(found Alternatives) {
 	}
 }
 
-// isOfAnother reports whether b was taken from another cluster. That is the case if the live cluster continues the chosen
+// isFromOtherCluster reports whether b was taken from another cluster. That is the case if the live cluster continues the chosen
 // lineage, and b belongs to a different lineage.
-func (p LatestPolicy) isOfAnother(ctx context.Context, choice *Choice, b *snapshot.Backup) bool {
+func (p LatestPolicy) isFromOtherCluster(ctx context.Context, choice *Choice, b *snapshot.Backup) bool {
 	if b.Cluster.Lineage == choice.Backup.Cluster.Lineage {
 		return false
 	}

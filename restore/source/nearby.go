@@ -72,14 +72,14 @@ func (s *search) walk(ctx context.Context, store storage.Store, root, dir string
 	}
 
 	for _, sub := range others[:min(len(others), widths[0])] {
-		if s.isOver(ctx) {
+		if s.isDone(ctx) {
 			return
 		}
 		s.walk(ctx, store, root, sub, widths[1:])
 	}
 }
 
-func (s *search) isOver(ctx context.Context) bool {
+func (s *search) isDone(ctx context.Context) bool {
 	return len(s.found) == maxNearby || ctx.Err() != nil
 }
 
@@ -87,7 +87,7 @@ func (s *search) isOver(ctx context.Context) bool {
 func (s *search) check(ctx context.Context, name string) {
 	l, ok := Locate(name)
 	isKnown := slices.ContainsFunc(s.found, func(f Location) bool { return f.Store == l.Store && f.Cluster == l.Cluster })
-	if !ok || isKnown || s.isOver(ctx) {
+	if !ok || isKnown || s.isDone(ctx) {
 		return
 	}
 

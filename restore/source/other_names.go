@@ -63,13 +63,13 @@ func findOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.B
 // compareName checks whether the given lineages of another cluster name continue b. It returns nil if they do not, or if
 // they belong to a copy that ran at the same time as b's cluster.
 func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string, b *snapshot.Backup) (*OtherName, error) {
-	heir, wroteBefore, err := findHeir(ctx, *other, lineages, b)
-	if heir == nil || err != nil {
+	successor, wroteBefore, err := findSuccessor(ctx, *other, lineages, b)
+	if successor == nil || err != nil {
 		return nil, err
 	}
 
-	isElsewhere := heir.HasOtherAddresses(b.Manifest)
-	if wroteBefore && isElsewhere {
+	hasOtherAddresses := successor.HasOtherAddresses(b.Manifest)
+	if wroteBefore && hasOtherAddresses {
 		return nil, nil
 	}
 
@@ -78,16 +78,16 @@ func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string
 		return nil, err
 	}
 
-	goesOn := found.Backup.ID != heir.ID || found.Backup.Started.Sub(b.Started) > maxSkipped
-	hasMoved := goesOn && !wroteBefore && !isElsewhere
+	isEstablished := found.Backup.ID != successor.ID || found.Backup.Started.Sub(b.Started) > maxSuspiciousSpan
+	hasMoved := isEstablished && !wroteBefore && !hasOtherAddresses
 	return &OtherName{Name: other.Cluster, Newest: found.Backup, HasMoved: hasMoved}, nil
 }
 
-// findHeir returns a newer backup that continues the history of b, or nil. In each lineage, it reads only the first backup
+// findSuccessor returns a newer backup that continues the history of b, or nil. In each lineage, it reads only the first backup
 // after b. wroteBefore reports whether any of the lineages started before b.
-func findHeir(
+func findSuccessor(
 	ctx context.Context, other snapshot.Catalog, lineages []string, b *snapshot.Backup,
-) (heir *snapshot.Backup, wroteBefore bool, _ error) {
+) (successor *snapshot.Backup, wroteBefore bool, _ error) {
 	for _, lineage := range lineages {
 		other.Lineage = lineage
 		listed, err := other.Index(ctx)
@@ -108,9 +108,9 @@ func findHeir(
 		if next.Origin != nil && next.Origin.Since.Before(b.Started) { // the lineage's first backups were pruned
 			wroteBefore = true
 		}
-		if heir == nil && next.Follows(b.Manifest) {
-			heir = next
+		if successor == nil && next.Follows(b.Manifest) {
+			successor = next
 		}
 	}
-	return heir, wroteBefore, nil
+	return successor, wroteBefore, nil
 }

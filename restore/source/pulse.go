@@ -64,10 +64,10 @@ func (c *Choice) End() string {
 // A lineage with less than half of the revisions does not count. As in package snapshot, it is assumed to have started on
 // an empty disk.
 func (c *Choice) HasBranched() bool {
-	own := c.Backup
+	chosen := c.Backup
 	return slices.ContainsFunc(c.Later, func(b *snapshot.Backup) bool {
-		isBranch := !b.Trusted() && b.Cluster.ID == own.Cluster.ID && b.Cluster.Lineage != own.Cluster.Lineage
-		isBranch = isBranch && !b.IsRivalOf(own) // a clone has the same cluster ID
-		return isBranch && b.Revision >= own.Revision/2 && b.Started.After(c.Until)
+		isBranch := !b.Trusted() && b.Cluster.ID == chosen.Cluster.ID && b.Cluster.Lineage != chosen.Cluster.Lineage
+		isBranch = isBranch && !b.IsRivalOf(chosen) // a clone has the same cluster ID
+		return isBranch && b.Revision >= chosen.Revision/2 && b.Started.After(c.Until)
 	})
 }

@@ -10,7 +10,7 @@ import (
 // HighestRevision returns the highest revision of the cluster's backups, across all lineages and stores. s must come from
 // [Choice.Source].
 func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
-	replies := ask(ctx, s.Choice.stores, func(ctx context.Context, store Store) ([]snapshot.Listing, error) {
+	replies := callAll(ctx, s.Choice.stores, func(ctx context.Context, store Store) ([]snapshot.Listing, error) {
 		all := *store.Catalog
 		all.Lineage = ""
 		return all.Index(ctx)

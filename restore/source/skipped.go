@@ -8,9 +8,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// maxSkipped is how long an operator may take to notice a real loss of data. If a cluster keeps producing suspicious
+// maxSuspiciousSpan is how long an operator may take to notice a real loss of data. If a cluster keeps producing suspicious
 // backups for longer, its state is probably intended.
-const maxSkipped = 24 * time.Hour
+const maxSuspiciousSpan = 24 * time.Hour
 
 // Outlived returns the newest suspicious backup that the choice skips, if the skipped suspicious backups span more than a
 // day. Otherwise it returns nil.
@@ -30,7 +30,7 @@ func (c *Choice) Outlived() *snapshot.Backup {
 	}
 
 	newest := skipped[len(skipped)-1]
-	if newest.Started.Sub(suspiciousSince(skipped[0], c.Backup)) <= maxSkipped {
+	if newest.Started.Sub(suspiciousSince(skipped[0], c.Backup)) <= maxSuspiciousSpan {
 		return nil
 	}
 	return newest
@@ -55,8 +55,8 @@ func (c *Choice) OtherLineage(ctx context.Context) *snapshot.Backup {
 	all := *c.Catalog
 	all.Lineage = ""
 
-	isOwn := func(l snapshot.Listing) bool { return l.Lineage == c.Backup.Cluster.Lineage }
-	found, _ := all.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOwn})
+	isChosenLineage := func(l snapshot.Listing) bool { return l.Lineage == c.Backup.Cluster.Lineage }
+	found, _ := all.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isChosenLineage})
 	return found.Backup
 }
 

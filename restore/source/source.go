@@ -73,7 +73,7 @@ func (s *Source) Verify(ctx context.Context, spoolDir string) (*Opened, error) {
 	if in.Plain == nil || in.Checks.ContentErr() != nil {
 		return in, nil
 	}
-	return s.cut(ctx, in, spoolDir)
+	return s.rollBack(ctx, in, spoolDir)
 }
 
 func (s *Source) verify(ctx context.Context, spoolDir string) (*Opened, error) {

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// patience is how long a store may stay unresponsive after another store has answered. It leaves time to retry a
+	// unresponsiveTimeout is how long a store may stay unresponsive after another store has answered. It leaves time to retry a
 	// request.
-	patience = 20 * time.Second
+	unresponsiveTimeout = 20 * time.Second
 
-	// maxWait limits the wait for a store that responds but is slow, such as a distant store with many backups.
-	maxWait = 5 * time.Minute
+	// slowStoreTimeout limits the wait for a store that responds but is slow, such as a distant store with many backups.
+	slowStoreTimeout = 5 * time.Minute
 )
 
 // Stores are the stores of one cluster. They are read concurrently. A failing or hanging store does not affect the others.
@@ -86,7 +86,7 @@ func (s *Stores) Add(ctx context.Context, urls []string, open func(context.Conte
 // s.Failed, and returns an error if no store is left.
 func Read[T any](ctx context.Context, s *Stores, read func(context.Context, Store) (T, error)) (results []T, _ error) {
 	var open []Store
-	for i, r := range ask(ctx, s, read) {
+	for i, r := range callAll(ctx, s, read) {
 		if r.err != nil {
 			s.Failed = append(s.Failed, Passed{URL: s.Open[i].URL, Reason: r.err})
 		} else {
@@ -121,9 +121,9 @@ type reply[T any] struct {
 	err   error
 }
 
-// ask calls read for all open stores concurrently. It abandons a call that hangs, for example on a dead network file
+// callAll calls read for all open stores concurrently. It abandons a call that hangs, for example on a dead network file
 // system.
-func ask[T any](ctx context.Context, s *Stores, read func(context.Context, Store) (T, error)) []reply[T] {
+func callAll[T any](ctx context.Context, s *Stores, read func(context.Context, Store) (T, error)) []reply[T] {
 	// A single store is never abandoned: no other store can answer instead, and its own error is more useful than a
 	// timeout.
 	if len(s.Open) == 1 && s.Limit == 0 {
@@ -131,36 +131,36 @@ func ask[T any](ctx context.Context, s *Stores, read func(context.Context, Store
 		return []reply[T]{{value, err}}
 	}
 
-	answered, hasAnswered := context.WithCancel(ctx)
-	defer hasAnswered()
+	answered, markAnswered := context.WithCancel(ctx)
+	defer markAnswered()
 
 	replies := make([]reply[T], len(s.Open))
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, store := range s.Open {
-		asking.Go(func() {
-			limited, cancel := s.limit(ctx, store, answered.Done())
+		wg.Go(func() {
+			limited, cancel := s.queryContext(ctx, store, answered.Done())
 			defer cancel()
 
 			value, err := timer.Within(limited, s.Log, 0, func() (T, error) { return read(limited, store) })
 			switch {
 			case err == nil:
-				hasAnswered()
+				markAnswered()
 			case ctx.Err() != nil:
 				err = ctx.Err()
 			case limited.Err() != nil:
-				err = fmt.Errorf("%s: %w: no answer in %s", Place(store.URL), storage.ErrUnavailable, cmp.Or(s.Limit, patience))
+				err = fmt.Errorf("%s: %w: no answer in %s", Place(store.URL), storage.ErrUnavailable, cmp.Or(s.Limit, unresponsiveTimeout))
 			}
 			replies[i] = reply[T]{value, err}
 		})
 	}
 
-	asking.Wait()
+	wg.Wait()
 	return replies
 }
 
-// limit returns a context that ends when the store should be abandoned. A slow store may have the newest data, so it gets
+// queryContext returns a context that ends when the store should be abandoned. A slow store may have the newest data, so it gets
 // more time as long as it responds to a small probe request.
-func (s *Stores) limit(ctx context.Context, store Store, answered <-chan struct{}) (context.Context, context.CancelFunc) {
+func (s *Stores) queryContext(ctx context.Context, store Store, answered <-chan struct{}) (context.Context, context.CancelFunc) {
 	if s.Limit > 0 {
 		return context.WithTimeout(ctx, s.Limit)
 	}
@@ -170,8 +170,8 @@ func (s *Stores) limit(ctx context.Context, store Store, answered <-chan struct{
 	go func() {
 		defer cancel()
 		<-answered
-		for range maxWait / (patience / 2) {
-			if timer.Sleep(ctx, patience/2) != nil || !s.responds(ctx, &probed) {
+		for range slowStoreTimeout / (unresponsiveTimeout / 2) {
+			if timer.Sleep(ctx, unresponsiveTimeout/2) != nil || !s.responds(ctx, &probed) {
 				return
 			}
 		}
@@ -182,7 +182,7 @@ func (s *Stores) limit(ctx context.Context, store Store, answered <-chan struct{
 // responds reports whether a store starts to return a listing in time. For a store that is not open yet, it waits for the
 // same time and returns false.
 func (s *Stores) responds(ctx context.Context, c *snapshot.Catalog) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience/2)
+	ctx, cancel := context.WithTimeout(ctx, unresponsiveTimeout/2)
 	defer cancel()
 
 	if c.Store == nil {

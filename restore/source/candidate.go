@@ -13,20 +13,20 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// An answer is the result of a query in one store.
-type answer struct {
+// A candidate is the result of a query in one store.
+type candidate struct {
 	Choice
 	found snapshot.Found
 	err   error // why the store has no result
 
 	// The following fields are set only if several stores are compared.
-	listed []snapshot.Listing
-	opens  bool  // the configured identities decrypt Backup
-	broken error // why the data of Backup cannot be read with any key
+	listed     []snapshot.Listing
+	canDecrypt bool  // the configured identities decrypt Backup
+	dataErr    error // why the data of Backup cannot be read with any key
 }
 
 // readToCompare runs the query, and also reads the details that are needed to compare this store with other stores.
-func (a *answer) readToCompare(ctx context.Context, q Query) (err error) {
+func (a *candidate) readToCompare(ctx context.Context, q Query) (err error) {
 	a.listed, err = a.Catalog.Index(ctx)
 	if err != nil {
 		return err
@@ -36,15 +36,15 @@ func (a *answer) readToCompare(ctx context.Context, q Query) (err error) {
 	}
 
 	// Unreadable data is only recorded here. If no store has a better copy, the restore reports the error.
-	a.opens, err = a.Catalog.Decrypts(ctx, a.Backup)
+	a.canDecrypt, err = a.Catalog.Decrypts(ctx, a.Backup)
 	if err != nil && !errors.Is(err, seal.ErrNoIdentity) {
-		a.broken = fmt.Errorf("the data of backup %s cannot be read: %w", a.Backup.ID, err)
+		a.dataErr = fmt.Errorf("the data of backup %s cannot be read: %w", a.Backup.ID, err)
 	}
 	return nil
 }
 
-// read runs the query in the store, and fills in the result.
-func (a *answer) read(ctx context.Context, q Query) error {
+// read runs the query in the store, and fills in the candidate.
+func (a *candidate) read(ctx context.Context, q Query) error {
 	switch {
 	case q.Ref == Now && q.HasMoment():
 		return a.findMoment(ctx, q)
@@ -59,14 +59,14 @@ func (a *answer) read(ctx context.Context, q Query) error {
 }
 
 // findBackup selects the backup that ref names. If ref is ambiguous between lineages, the standby's lineage is used.
-func (a *answer) findBackup(ctx context.Context, q Query, ref string) (err error) {
+func (a *candidate) findBackup(ctx context.Context, q Query, ref string) (err error) {
 	search := snapshot.Search{Ref: ref, Live: q.Live, AnyLineage: q.AnyLineage}
 	if q.Skip != nil {
 		search.Skip = func(l snapshot.Listing) bool { return q.Skip(a.Store, l) }
 	}
 
 	a.found, err = a.Catalog.Find(ctx, search)
-	if q.isSettledByStandby(err) {
+	if q.isResolvedByStandby(err) {
 		a.Catalog.Lineage = q.Standby
 		a.found, err = a.Catalog.Find(ctx, search)
 	}
@@ -78,7 +78,7 @@ func (a *answer) findBackup(ctx context.Context, q Query, ref string) (err error
 }
 
 // findNow selects the newest backup and all changes that were captured after it.
-func (a *answer) findNow(ctx context.Context, q Query) error {
+func (a *candidate) findNow(ctx context.Context, q Query) error {
 	if !q.Unattended {
 		if err := a.loadHistory(ctx, q); err != nil {
 			return err
@@ -106,9 +106,9 @@ func (a *answer) findNow(ctx context.Context, q Query) error {
 }
 
 // loadHistory reads the change log, if the store has one, and then restricts the catalog to the lineage of that log.
-func (a *answer) loadHistory(ctx context.Context, q Query) (err error) {
+func (a *candidate) loadHistory(ctx context.Context, q Query) (err error) {
 	a.History, err = replay.Load(ctx, a.Catalog, q.Live)
-	if q.isSettledByStandby(err) {
+	if q.isResolvedByStandby(err) {
 		a.Catalog.Lineage = q.Standby
 		a.History, err = replay.Load(ctx, a.Catalog, nil)
 	}
@@ -119,27 +119,27 @@ func (a *answer) loadHistory(ctx context.Context, q Query) (err error) {
 	return err
 }
 
-// isSettledByStandby reports whether err asks the user to choose among several lineages, and the standby's lineage is one
+// isResolvedByStandby reports whether err asks the user to choose among several lineages, and the standby's lineage is one
 // of them.
-func (q Query) isSettledByStandby(err error) bool {
+func (q Query) isResolvedByStandby(err error) bool {
 	several, ok := errors.AsType[*snapshot.LineagesError](err)
 	return ok && slices.ContainsFunc(several.Newest, func(b *snapshot.Backup) bool { return b.Cluster.Lineage == q.Standby })
 }
 
-func (a *answer) useBackup(b *snapshot.Backup) {
+func (a *candidate) useBackup(b *snapshot.Backup) {
 	a.Backup = b
 	a.Revision = b.Period().Last
 	a.extendTo(b.Started)
 }
 
-func (a *answer) useMoment(m *replay.Moment) {
+func (a *candidate) useMoment(m *replay.Moment) {
 	a.useBackup(m.Backup)
 	a.Moment = m
 	a.Revision = m.Revision
 }
 
 // extendTo moves Until forward to t, but never past the current time. It ignores a t that comes from a wrong clock.
-func (a *answer) extendTo(t time.Time) {
+func (a *candidate) extendTo(t time.Time) {
 	if t.After(a.Until) && !a.Catalog.IsFuture(t) {
 		a.Until = t
 	}

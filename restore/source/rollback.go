@@ -14,8 +14,8 @@ import (
 // checkMoment names the check that rolls a snapshot back to an earlier moment.
 const checkMoment = "moment"
 
-// cut rolls a verified snapshot back to s.Moment, and returns the result. It closes the original snapshot.
-func (s *Source) cut(ctx context.Context, in *Opened, dir string) (*Opened, error) {
+// rollBack rolls a verified snapshot back to s.Moment, and returns the result. It closes the original snapshot.
+func (s *Source) rollBack(ctx context.Context, in *Opened, dir string) (*Opened, error) {
 	defer in.Close()
 
 	start := s.now()
@@ -49,5 +49,5 @@ func (s *Source) rewrite(ctx context.Context, in restore.Input, dir string) (*Op
 	if _, err := restore.CutSnapshot(ctx, in, s.Moment, dir, spool); err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}
-	return verifyPlain(ctx, spool, spool.Size(), spool.Close, s.now)
+	return verifyUnpacked(ctx, spool, spool.Size(), spool.Close, s.now)
 }

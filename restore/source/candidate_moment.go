@@ -19,20 +19,22 @@ var ErrNoMoment = errors.New("moment not found")
 // HasMoment reports whether Revision or Time is set.
 func (q Query) HasMoment() bool { return q.Revision > 0 || !q.Time.IsZero() }
 
-// isIn reports whether the requested revision or time lies within the period.
-func (q Query) isIn(p snapshot.Period) bool {
+// isInPeriod reports whether the requested revision or time lies within the period.
+func (q Query) isInPeriod(p snapshot.Period) bool {
 	if q.Revision > 0 {
 		return p.First <= q.Revision && q.Revision <= p.Last
 	}
 	return !q.Time.Before(p.Since) && !q.Time.After(p.Until)
 }
 
-// isReached reports whether a store's result is known to contain the requested revision or time. If it returns false, only
+// isReachedBy reports whether a store's candidate is known to contain the requested revision or time. If it returns false, only
 // the backup's db can show whether it does.
-func (q Query) isReached(a *answer) bool { return a.Moment != nil || q.isIn(a.Backup.Period()) }
+func (q Query) isReachedBy(a *candidate) bool {
+	return a.Moment != nil || q.isInPeriod(a.Backup.Period())
+}
 
 // findMoment looks for the requested revision or time in the change log first, and then in the history of the backups.
-func (a *answer) findMoment(ctx context.Context, q Query) (err error) {
+func (a *candidate) findMoment(ctx context.Context, q Query) (err error) {
 	if err := a.chooseLineage(ctx, q); err != nil {
 		return err
 	}
@@ -59,8 +61,8 @@ func (a *answer) findMoment(ctx context.Context, q Query) (err error) {
 	return err
 }
 
-// findInLog selects the requested revision or time if the change log contains it. Otherwise the result stays unchanged.
-func (a *answer) findInLog(ctx context.Context, q Query) (err error) {
+// findInLog selects the requested revision or time if the change log contains it. Otherwise the candidate stays unchanged.
+func (a *candidate) findInLog(ctx context.Context, q Query) (err error) {
 	var m *replay.Moment
 	switch {
 	case a.History == nil:
@@ -78,7 +80,7 @@ func (a *answer) findInLog(ctx context.Context, q Query) (err error) {
 
 // continueTo adds the captured changes up to the requested revision or time. It does nothing if that moment is earlier than
 // the selected backup.
-func (a *answer) continueTo(ctx context.Context, q Query) (err error) {
+func (a *candidate) continueTo(ctx context.Context, q Query) (err error) {
 	isBefore := q.Time.Before(a.Backup.Started)
 	if q.Revision > 0 {
 		isBefore = q.Revision < a.Revision
@@ -97,24 +99,24 @@ func (a *answer) continueTo(ctx context.Context, q Query) (err error) {
 	return a.History.Lost(q.Revision)
 }
 
-// errUndecided means that several lineages in a store contain the requested moment, so the user must choose a lineage.
-var errUndecided = errors.New("no lineage chosen")
+// errAmbiguousLineage means that several lineages in a store contain the requested moment, so the user must choose a lineage.
+var errAmbiguousLineage = errors.New("no lineage chosen")
 
 // chooseLineage restricts the catalog to the lineage that contains the requested moment. If several trusted lineages
 // contain the moment, the lineage of the live cluster is used.
-func (a *answer) chooseLineage(ctx context.Context, q Query) error {
-	having, err := q.lineagesWith(ctx, a.Catalog)
-	if len(having) == 0 {
+func (a *candidate) chooseLineage(ctx context.Context, q Query) error {
+	lineages, err := q.lineagesWith(ctx, a.Catalog)
+	if len(lineages) == 0 {
 		return err
 	}
 
-	trusted := slices.DeleteFunc(slices.Clone(having), func(h *replay.History) bool { return !h.Trusted() })
+	trusted := slices.DeleteFunc(slices.Clone(lineages), func(h *replay.History) bool { return !h.Trusted() })
 	if len(trusted) > 1 {
 		live := a.liveLineage(ctx, q)
 		trusted = slices.DeleteFunc(trusted, func(h *replay.History) bool { return h.Lineage() != live })
 	}
 
-	for _, h := range slices.Backward(having) {
+	for _, h := range slices.Backward(lineages) {
 		a.Lineages = append(a.Lineages, h.Lineage())
 	}
 
@@ -122,26 +124,26 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 	case len(trusted) > 0:
 		a.Catalog.Lineage = trusted[0].Lineage()
 		return nil
-	case len(having) == 1:
+	case len(lineages) == 1:
 		return fail.WithHint(fail.Usagef("only one lineage (history of the cluster) includes that moment, and it is marked suspicious "+
 			"because its backups may be missing data"),
 			"to use it anyway, add %s", a.LineageFlags())
 	}
 
-	err = fail.As(errUndecided, fail.Usagef("that moment exists in several lineages (separate histories of the cluster)"))
+	err = fail.As(errAmbiguousLineage, fail.Usagef("that moment exists in several lineages (separate histories of the cluster)"))
 	return fail.WithHint(err, "choose one (listed newest first): %s", a.LineageFlags())
 }
 
 // liveLineage returns the lineage of the live cluster. It returns "" if the cluster does not answer, or continues no
 // lineage.
-func (a *answer) liveLineage(ctx context.Context, q Query) string {
+func (a *candidate) liveLineage(ctx context.Context, q Query) string {
 	if q.Live == nil || q.Live(ctx) == nil {
 		return ""
 	}
 
-	own, _ := a.Catalog.Continued(ctx, q.Live(ctx))
+	previous, _ := a.Catalog.Continued(ctx, q.Live(ctx))
 	line, _, _ := a.Catalog.Line(ctx, q.Live)
-	if own == nil || len(line) == 0 {
+	if previous == nil || len(line) == 0 {
 		return ""
 	}
 	return line[0].Cluster.Lineage
@@ -165,5 +167,5 @@ func (q Query) lineagesWith(ctx context.Context, catalog *snapshot.Catalog) ([]*
 		return nil, err
 	}
 	lineages, err := replay.Lineages(ctx, catalog, backups)
-	return slices.DeleteFunc(lineages, func(h *replay.History) bool { return !slices.ContainsFunc(h.Restorable(), q.isIn) }), err
+	return slices.DeleteFunc(lineages, func(h *replay.History) bool { return !slices.ContainsFunc(h.Restorable(), q.isInPeriod) }), err
 }
