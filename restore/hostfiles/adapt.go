@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// beside returns f with a new name in the same directory. No program reads a file with that name.
-func beside(f snapshot.HostFile, id string) snapshot.HostFile {
+// withInactiveName returns f with a new name in the same directory. No program reads a file with that name.
+func withInactiveName(f snapshot.HostFile, id string) snapshot.HostFile {
 	if pod, err := staticpod.Parse(f.Name, f.Data); err == nil && len(pod.Containers) > 0 { // kubelet runs every manifest that is not hidden
 		f.Name = path.Join(path.Dir(f.Name), "."+path.Base(f.Name))
 	}
@@ -42,24 +42,24 @@ func forThisNode(f snapshot.HostFile) []byte {
 
 // isOnHost reports whether f already exists on this host with the same content.
 func isOnHost(f snapshot.HostFile) bool {
-	there, err := textfile.Read(f.Name)
-	return err == nil && bytes.Equal(there, f.Data)
+	existing, err := textfile.Read(f.Name)
+	return err == nil && bytes.Equal(existing, f.Data)
 }
 
 // adaptConfig changes the installer's configuration files from a backup, so that the settings of another host do not take
 // effect on this host. The user has no chance to correct the files, because the runbooks of earlier versions run the
 // installer right after this command.
 func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id string) (adapted []snapshot.HostFile) {
-	hasOwn := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
+	hasHostConfig := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
 		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })
 	})
 
 	for _, f := range files {
-		whole := beside(f, id)
+		inactiveCopy := withInactiveName(f, id)
 		switch {
 		case !p.installer.IsConfig(f.Name) || isOnHost(f):
-		case hasOwn: // even a drop-in file would override the addresses of this host
-			f = whole
+		case hasHostConfig: // even a drop-in file would override the addresses of this host
+			f = inactiveCopy
 			p.log.Warn("this host's "+p.installer.Name+" configuration was not replaced. With --apply, the backed-up file gets "+
 				"another name. Copy the cluster-wide settings, such as the kube-apiserver flags, from that file into this host's "+
 				"configuration",
@@ -68,7 +68,7 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 			data, removed := p.withoutOtherHost(ctx, f.Data)
 			if len(removed) > 0 {
 				f.Data = data
-				adapted = append(adapted, whole)
+				adapted = append(adapted, inactiveCopy)
 				p.log.Warn("settings specific to the old host were omitted: add the equivalent settings for this host", "file",
 					f.Name, "keys", strings.Join(removed, ","))
 			}
@@ -119,20 +119,20 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 
 // reconcile handles a file that differs between the backup and this host. It accepts the host's version unless the cluster
 // depends on the version in the backup. It may change f.Name, to write the backup's version next to the host's version.
-func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id string) (state State, err error) {
-	plain := func(data []byte) string {
+func (p placer) reconcile(f *snapshot.HostFile, backupFiles []snapshot.HostFile, id string) (state State, err error) {
+	normalize := func(data []byte) string {
 		return strings.TrimSpace(strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n"))
 	}
 
 	// The error can be ignored, because the caller has just read the file.
-	there, _ := textfile.Read(f.Name)
+	existing, _ := textfile.Read(f.Name)
 	switch {
-	case plain(there) == plain(f.Data):
+	case normalize(existing) == normalize(f.Data):
 		return Same, nil
-	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
+	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, backupFiles):
 		return Reissued, nil
 	case !clusterkeys.IsKey(f.Name, f.Data):
-		*f = beside(*f, id)
+		*f = withInactiveName(*f, id)
 		p.log.Warn("an existing file on this host was not replaced. The version in the backup gets the suffix .from-ID instead: "+
 			"compare the two files", "kept", f.Name)
 		return p.place(*f)
@@ -142,7 +142,7 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 
 // isValidEtcdClient reports whether name is kube-apiserver's etcd client certificate or its key, and a CA in the backup has
 // signed the certificate on this host.
-func isValidEtcdClient(name string, kept []snapshot.HostFile) bool {
+func isValidEtcdClient(name string, backupFiles []snapshot.HostFile) bool {
 	stem := strings.TrimSuffix(name, path.Ext(name))
 	if path.Base(stem) != "apiserver-etcd-client" {
 		return false
@@ -154,7 +154,7 @@ func isValidEtcdClient(name string, kept []snapshot.HostFile) bool {
 	}
 
 	roots := x509.NewCertPool()
-	for _, f := range kept {
+	for _, f := range backupFiles {
 		roots.AppendCertsFromPEM(f.Data)
 	}
 	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})

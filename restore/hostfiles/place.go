@@ -87,9 +87,9 @@ func newPlacer(log *slog.Logger, apply bool) placer {
 // place compares f with the file of the same name on this host. If that file is missing and p.apply is set, place writes
 // it.
 func (p placer) place(f snapshot.HostFile) (state State, err error) {
-	there, err := textfile.Read(f.Name)
+	existing, err := textfile.Read(f.Name)
 	switch {
-	case err == nil && bytes.Equal(there, f.Data):
+	case err == nil && bytes.Equal(existing, f.Data):
 		return Same, nil
 	case err == nil:
 		return Differs, nil
@@ -127,7 +127,7 @@ func (p placer) write(f snapshot.HostFile) error {
 		return err
 	}
 	if os.Geteuid() == 0 {
-		if err := out.Chown(p.owner(f.Name, closedDirectory(f))); err != nil {
+		if err := out.Chown(p.owner(f.Name, privateDirectory(f))); err != nil {
 			return err
 		}
 	}
@@ -142,8 +142,8 @@ func (p placer) write(f snapshot.HostFile) error {
 	return os.Chtimes(f.Name, time.Time{}, f.Modified)
 }
 
-// closedDirectory describes a directory that only the owner of f can access.
-func closedDirectory(f snapshot.HostFile) snapshot.HostDirectory {
+// privateDirectory describes a directory that only the owner of f can access.
+func privateDirectory(f snapshot.HostFile) snapshot.HostDirectory {
 	return snapshot.HostDirectory{Mode: 0o700, UID: f.UID, GID: f.GID, User: f.User, Group: f.Group}
 }
 
@@ -156,9 +156,9 @@ func (p placer) makeDirectories(dir string, f snapshot.HostFile) error {
 		return err
 	}
 
-	d, isKept := f.Directories[dir]
-	if !isKept {
-		d = closedDirectory(f)
+	d, isSaved := f.Directories[dir]
+	if !isSaved {
+		d = privateDirectory(f)
 	}
 	if d.Link == "" {
 		return p.makeDirectory(dir, d)
