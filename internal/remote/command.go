@@ -104,8 +104,8 @@ func NewFailure(err error) *Failure {
 
 func (f *Failure) Error() string { return f.Message }
 
-// kinds maps the exit codes of etcdha to kinds of error. See docs/command-line.md.
-var kinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: fail.ErrUnavailable}
+// errorKinds maps the exit codes of etcdha to kinds of error. See docs/command-line.md.
+var errorKinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: fail.ErrUnavailable}
 
 // IsUsage reports whether the command exited with a usage error. [Failure.Err] does not return a usage error, because the
 // command's input usually comes from etcdha and not from the user.
@@ -118,7 +118,7 @@ func (f *Failure) Err() (err error) {
 	}
 
 	err = f
-	if kind := kinds[f.Code]; kind != nil {
+	if kind := errorKinds[f.Code]; kind != nil {
 		err = fail.As(kind, err)
 	}
 	if f.Hint != "" {
@@ -135,7 +135,7 @@ func (s *server) Run(r Request, result *Result) error {
 	ctx, cancel := context.WithTimeoutCause(s.ctx, r.Limit, fmt.Errorf("it did not finish within %s", r.Limit))
 	defer cancel()
 
-	dir, err := os.MkdirTemp(inMemory(), "etcdha-")
+	dir, err := os.MkdirTemp(memoryDir(), "etcdha-")
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (s *server) Run(r Request, result *Result) error {
 		mkdirErr := os.MkdirAll(r.Spool.Spare, 0o700)
 		if mkdirErr == nil {
 			env = append(env, "TMPDIR="+r.Spool.Spare)
-			s.temporary = append(s.temporary, r.Spool.Spare)
+			s.tempDirs = append(s.tempDirs, r.Spool.Spare)
 		}
 	}
 
@@ -166,19 +166,19 @@ func (s *server) Run(r Request, result *Result) error {
 	return err
 }
 
-// grace is how long an interrupted command has to release the cluster's lock before it is killed.
-const grace = 2 * time.Second
+// killDelay is how long an interrupted command has to release the cluster's lock before it is killed.
+const killDelay = 2 * time.Second
 
 // run runs one command in dir, and returns its standard output.
 func (s *server) run(ctx context.Context, c Command, dir string, env []string) ([]byte, *Failure) {
 	program := c.Args[0]
-	isOwn := program == "etcdha"
-	if isOwn {
+	isEtcdha := program == "etcdha"
+	if isEtcdha {
 		program = s.self
 	}
 
 	var stdout bytes.Buffer
-	stderr := new(messages)
+	stderr := new(stderrTail)
 	s.stderr.Store(stderr)
 	defer s.stderr.Store(nil)
 
@@ -187,7 +187,7 @@ func (s *server) run(ctx context.Context, c Command, dir string, env []string) (
 	cmd.Env = env
 	cmd.Stdout = &stdout
 	cmd.Stderr = stderr
-	cmd.WaitDelay = grace
+	cmd.WaitDelay = killDelay
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGTERM) } // also signals the children
 
 	ended, err := tied.Start(cmd)
@@ -201,7 +201,7 @@ func (s *server) run(ctx context.Context, c Command, dir string, env []string) (
 		return stdout.Bytes(), nil
 	case ctx.Err() != nil:
 		return nil, NewFailure(fmt.Errorf("%s: %w; %s", c, context.Cause(ctx), cmp.Or(stderr.lastLine(), "it has printed nothing")))
-	case isOwn && stderr.failure != nil:
+	case isEtcdha && stderr.failure != nil:
 		stderr.failure.Code = cmd.ProcessState.ExitCode()
 		return stdout.Bytes(), stderr.failure
 	}
@@ -234,8 +234,8 @@ func (r Request) writeTo(dir string) ([]string, error) {
 	return env, nil
 }
 
-// inMemory returns a directory whose files are kept in memory. It returns "" if the host has no such directory.
-func inMemory() string {
+// memoryDir returns a directory whose files are kept in memory. It returns "" if the host has no such directory.
+func memoryDir() string {
 	const shared = "/dev/shm"
 	if info, err := os.Stat(shared); err == nil && info.IsDir() {
 		return shared
@@ -243,9 +243,9 @@ func inMemory() string {
 	return ""
 }
 
-// messages receives the standard error of a program. It keeps the last lines of plain text, and the last error in the JSON
+// stderrTail receives the standard error of a program. It keeps the last lines of plain text, and the last error in the JSON
 // log.
-type messages struct {
+type stderrTail struct {
 	mu      sync.Mutex
 	partial []byte
 	lines   []string
@@ -257,7 +257,7 @@ const (
 	maxLine   = 64 << 10 // bytes
 )
 
-func (m *messages) Write(p []byte) (int, error) {
+func (m *stderrTail) Write(p []byte) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -286,7 +286,7 @@ func (m *messages) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (m *messages) lastLine() string {
+func (m *stderrTail) lastLine() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.lines) == 0 {

@@ -45,12 +45,12 @@ func (d *Destination) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// plainWord matches a user name, host name, address or port that has no special characters.
-var plainWord = regexp.MustCompile(`^[\w:][\w.:-]*$`)
+// safeWord matches a user name, host name, address or port that has no special characters.
+var safeWord = regexp.MustCompile(`^[\w:][\w.:-]*$`)
 
 // IsPlain reports whether d is safe to use on a command line and in an ssh ProxyCommand. A member name from etcd can
 // contain any text, such as a flag or another user's name.
 func (d Destination) IsPlain() bool {
-	isPlain := func(part string) bool { return part == "" || plainWord.MatchString(part) }
-	return plainWord.MatchString(d.Host) && isPlain(d.User) && isPlain(d.Port)
+	isSafe := func(part string) bool { return part == "" || safeWord.MatchString(part) }
+	return safeWord.MatchString(d.Host) && isSafe(d.User) && isSafe(d.Port)
 }

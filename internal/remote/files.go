@@ -26,7 +26,7 @@ func (c *Conn) TempDir(ctx context.Context, name string) error {
 func (s *server) TempDir(name string, _ *bool) error {
 	s.running.Lock()
 	defer s.running.Unlock()
-	s.temporary = append(s.temporary, name)
+	s.tempDirs = append(s.tempDirs, name)
 	return errors.Join(os.RemoveAll(name), os.Mkdir(name, 0o700))
 }
 
@@ -40,7 +40,7 @@ type Chunk struct {
 	Data []byte
 }
 
-// chunkSize is the size of a [Chunk] in bytes. Even a slow link transfers a chunk well within [silence].
+// chunkSize is the size of a [Chunk] in bytes. Even a slow link transfers a chunk well within [idleTimeout].
 const chunkSize = 1 << 20
 
 // Read returns the chunk of the file at.File that starts at at.Offset.

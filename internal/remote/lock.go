@@ -60,9 +60,9 @@ func IsLockedOut(err error) bool {
 // Two commands can each lock some of the hosts. To avoid a deadlock, the command that started later gives up first, and the
 // earlier command gets all the locks. This scheme is known as wait-die.
 const (
-	laterWaits   = 3 * grace // long enough for a closed connection to release its lock
-	earlierWaits = 2 * silence
-	lockPause    = 100 * time.Millisecond
+	laterLockTimeout   = 3 * killDelay // long enough for a closed connection to release its lock
+	earlierLockTimeout = 2 * idleTimeout
+	lockRetryInterval  = 100 * time.Millisecond
 )
 
 // Lock takes the lock of the host. If another connection does not release the lock in time, Lock returns that holder.
@@ -80,10 +80,10 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 	s.running.Lock()
 	defer s.running.Unlock()
 
-	for waited := time.Duration(0); ; waited += lockPause {
+	for waited := time.Duration(0); ; waited += lockRetryInterval {
 		s.lock, err = filelock.Open(s.lockFile, os.O_CREATE|os.O_RDWR)
 		if err == nil {
-			go s.showLock()
+			go s.refreshLock()
 			return errors.Join(s.lock.Truncate(0), json.NewEncoder(s.lock).Encode(self))
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) {
@@ -94,13 +94,13 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 		data, _ := textfile.Read(s.lockFile)
 		_ = json.Unmarshal(data, &holder) // the holder may not have written the file yet
 		isLater := self.Since.After(holder.Since)
-		hasTimedOut := (isLater && waited >= laterWaits) || waited >= earlierWaits
+		hasTimedOut := (isLater && waited >= laterLockTimeout) || waited >= earlierLockTimeout
 		if holder.IsOf(self) || hasTimedOut {
 			*others = []Holder{holder}
 			return nil
 		}
 
-		if err := timer.Sleep(s.ctx, lockPause); err != nil {
+		if err := timer.Sleep(s.ctx, lockRetryInterval); err != nil {
 			return err
 		}
 	}
@@ -110,12 +110,12 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 // user.
 func IsLocked(now time.Time) bool {
 	info, err := os.Stat(lockFile)
-	return err == nil && info.Size() > 0 && now.Sub(info.ModTime()) < silence
+	return err == nil && info.Size() > 0 && now.Sub(info.ModTime()) < idleTimeout
 }
 
-// showLock updates the modification time of the lock file every second, until the connection ends. [IsLocked] reads that
+// refreshLock updates the modification time of the lock file every second, until the connection ends. [IsLocked] reads that
 // time.
-func (s *server) showLock() {
+func (s *server) refreshLock() {
 	for timer.Sleep(s.ctx, time.Second) == nil {
 		_ = unix.Utimes(s.lockFile, nil) // a failure only affects a hint to the user
 	}

@@ -49,7 +49,7 @@ func (d Destination) command(script string) *exec.Cmd {
 	// ssh must end with this process, not with the terminal. Ignoring SIGHUP is not enough, because the client of a ControlMaster
 	// installs its own handler (mux.c).
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return d.caller.own(cmd)
+	return d.caller.runAs(cmd)
 }
 
 // Program describes the binary that serves the other end of a connection.
@@ -69,9 +69,10 @@ const (
 	statusMissing = "missing" // followed by the output of uname -sm
 )
 
-// asRoot is the start of every login script. It defines the shell function report, which prints a status and exits. It also
+// scriptPrelude is the start of every login script. It defines the shell function report, which prints a status and exits. It also
 // sets $s to the prefix that runs a command as root.
-const asRoot = `report() { echo; echo "` + statusPrefix + `$*"; exit; }; s=; [ "$(id -u)" = 0 ] || s="sudo -n"; $s true || report ` + statusNoSudo + `; `
+const scriptPrelude = `report() { echo; echo "` + statusPrefix + `$*"; exit; }; ` +
+	`s=; [ "$(id -u)" = 0 ] || s="sudo -n"; $s true || report ` + statusNoSudo + `; `
 
 const (
 	// copyDirs are the directories to try, in order, for a copy of the program. In each of them, no other user can replace
@@ -96,12 +97,12 @@ func Dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 		return c, err
 	}
 
-	c, asCaller := dial(ctx, d, p)
-	if asCaller == nil {
+	c, callerErr := dial(ctx, d, p)
+	if callerErr == nil {
 		return c, nil
 	}
-	return nil, fail.ReplaceHint(fmt.Errorf("%w; without sudo: %w", err, asCaller),
-		"%s\nif your key is in an agent, use: sudo --preserve-env=SSH_AUTH_SOCK etcdha", fail.Hint(asCaller))
+	return nil, fail.ReplaceHint(fmt.Errorf("%w; without sudo: %w", err, callerErr),
+		"%s\nif your key is in an agent, use: sudo --preserve-env=SSH_AUTH_SOCK etcdha", fail.Hint(callerErr))
 }
 
 // HasSSHD reports whether an SSH server answers a direct connection to d, without a jump host. RFC 4253, section 4.2,
@@ -123,7 +124,8 @@ func HasSSHD(ctx context.Context, d Destination) bool {
 // dial makes one login attempt. It runs the host's own etcdha if the version matches, and otherwise copies the program to
 // the host.
 func dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
-	script := fmt.Sprintf(`for e in "$(command -v etcdha)" /usr/local/bin/etcdha; do [ "$("$e" version 2>/dev/null)" = %s ] && exec $s "$e" %s; done; report %s $(uname -sm)`,
+	script := fmt.Sprintf(`for e in "$(command -v etcdha)" /usr/local/bin/etcdha; do `+
+		`[ "$("$e" version 2>/dev/null)" = %s ] && exec $s "$e" %s; done; report %s $(uname -sm)`,
 		text.Quote(p.Version), p.Argument, statusMissing)
 	if d.Host == "" {
 		script = "exec $s " + text.Quote(p.File) + " " + p.Argument
@@ -141,12 +143,12 @@ type missingError string
 
 func (e missingError) Error() string { return "etcdha is missing on " + string(e) }
 
-// machines maps Go's architecture names to the names that uname prints.
-var machines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
+// unameMachines maps Go's architecture names to the names that uname prints.
+var unameMachines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 
 // install copies the program to a host, and runs it there.
 func (p Program) install(ctx context.Context, d Destination, system string) (*Conn, error) {
-	if runtime.GOOS != "linux" || system != "Linux "+machines[runtime.GOARCH] {
+	if runtime.GOOS != "linux" || system != "Linux "+unameMachines[runtime.GOARCH] {
 		return nil, fail.WithHint(fmt.Errorf("%s is not installed on the host (%s), and the local binary cannot be copied there: it is "+
 			"built for %s/%s", p.Version, system,
 			runtime.GOOS, runtime.GOARCH),
@@ -174,7 +176,7 @@ func (p Program) install(ctx context.Context, d Destination, system string) (*Co
 // login runs a script that starts the program, and waits for the script's status. If input is not nil, it is first sent to
 // the script's standard input.
 func login(ctx context.Context, d Destination, script string, input io.Reader, limit time.Duration) (*Conn, error) {
-	p, err := start(d.command(asRoot + script))
+	p, err := start(d.command(scriptPrelude + script))
 	if err != nil {
 		return nil, err
 	}
@@ -189,32 +191,32 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 	status, printed := p.readStatus()
 	if status == statusReady {
 		c := &Conn{process: p, client: rpc.NewClient(duplex{p.stdout, p.stdin})}
-		go c.watch()
+		go c.pollProgress()
 		return c, nil
 	}
 
-	p.end()
+	p.close()
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	return nil, d.explain(status, strings.TrimSpace(printed+" "+p.stderr.lastLine()))
+	return nil, d.loginError(status, strings.TrimSpace(printed+" "+p.stderr.lastLine()))
 }
 
-// explain returns the error for a failed login. said is the end of the login's output.
-func (d Destination) explain(status, said string) error {
+// loginError returns the error for a failed login. lastOutput is the end of the login's output.
+func (d Destination) loginError(status, lastOutput string) error {
 	status, system, _ := strings.Cut(status, " ")
 	switch status {
 	case statusMissing:
 		return missingError(system)
 	case statusNoSudo:
-		return fail.WithHint(errors.New(said), "log in as root, or configure passwordless sudo without requiretty on that host")
+		return fail.WithHint(errors.New(lastOutput), "log in as root, or configure passwordless sudo without requiretty on that host")
 	case statusNoExec:
 		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: "+
 			"each of these directories is full, read-only, or mounted with noexec: %s", copyDirs),
 			"install this version of etcdha on that host")
 	}
 
-	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),
+	return fail.WithHint(errors.New(cmp.Or(lastOutput, "the login session ended without an error message")),
 		"if the host is off, start it\ncheck that you can log in without a prompt: ssh %s true\n"+
 			"for another user or port, name the host as USER@%s:PORT (in recover and init, with --hosts)",
 		strings.Join(d.arguments(), " "), d.Host)
@@ -222,15 +224,15 @@ func (d Destination) explain(status, said string) error {
 
 // A process is the ssh process that carries a connection. For this host, it is a shell instead.
 type process struct {
-	cmd    *exec.Cmd
-	stdin  io.WriteCloser
-	stdout *bufio.Reader
-	stderr messages
-	ended  sync.Once
+	cmd       *exec.Cmd
+	stdin     io.WriteCloser
+	stdout    *bufio.Reader
+	stderr    stderrTail
+	closeOnce sync.Once
 }
 
 // closeTimeout is how long the other end has to clean up and exit before ssh is killed.
-const closeTimeout = 3 * grace
+const closeTimeout = 3 * killDelay
 
 func start(cmd *exec.Cmd) (p *process, err error) {
 	p = &process{cmd: cmd}
@@ -269,16 +271,16 @@ func (p *process) readStatus() (status, printed string) {
 // connecting.
 func (p *process) abort() {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM) // ssh may have exited already
-	p.end()
+	p.close()
 }
 
-// hangUp ends the connection in the background.
-func (p *process) hangUp() { go p.end() }
+// closeAsync ends the connection in the background.
+func (p *process) closeAsync() { go p.close() }
 
-// end closes the connection, and waits until the program at the other end has cleaned up and exited. It kills ssh after
+// close closes the connection, and waits until the program at the other end has cleaned up and exited. It kills ssh after
 // closeTimeout.
-func (p *process) end() {
-	p.ended.Do(func() {
+func (p *process) close() {
+	p.closeOnce.Do(func() {
 		_ = p.stdin.Close()
 		killTimer := time.AfterFunc(closeTimeout, func() { _ = p.cmd.Process.Kill() })
 		defer killTimer.Stop()

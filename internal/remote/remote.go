@@ -18,12 +18,12 @@ import (
 var ErrDisconnected = errors.New("the connection is lost")
 
 const (
-	// heartbeat is how often the client asks for progress. These requests also show that the client is alive. sshd would
+	// heartbeatInterval is how often the client asks for progress. These requests also show that the client is alive. sshd would
 	// take hours to notice a lost client.
-	heartbeat = 500 * time.Millisecond
+	heartbeatInterval = 500 * time.Millisecond
 
-	// silence is how long the server waits for a request before it ends the connection.
-	silence = 20 * time.Second
+	// idleTimeout is how long the server waits for a request before it ends the connection.
+	idleTimeout = 20 * time.Second
 )
 
 // A Conn is a connection to a host. It runs one request at a time.
@@ -51,30 +51,30 @@ func (c *Conn) Run(ctx context.Context, r Request, progress func(line string)) (
 }
 
 // Close ends the connection, and waits until the other end has cleaned up.
-func (c *Conn) Close() { c.process.end() }
+func (c *Conn) Close() { c.process.close() }
 
 // call calls a method of the server. If ctx ends or the transport fails, it closes the connection.
 func (c *Conn) call(ctx context.Context, method string, request, reply any) error {
-	defer context.AfterFunc(ctx, c.process.hangUp)()
+	defer context.AfterFunc(ctx, c.process.closeAsync)()
 
 	err := c.client.Call("host."+method, request, reply)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if _, isAnswer := errors.AsType[rpc.ServerError](err); err == nil || isAnswer {
+	if _, isServerError := errors.AsType[rpc.ServerError](err); err == nil || isServerError {
 		return err
 	}
 
-	c.process.end()
-	if said := c.process.stderr.lastLine(); said != "" {
-		return fmt.Errorf("%w: %s", ErrDisconnected, said)
+	c.process.close()
+	if lastOutput := c.process.stderr.lastLine(); lastOutput != "" {
+		return fmt.Errorf("%w: %s", ErrDisconnected, lastOutput)
 	}
 	return ErrDisconnected
 }
 
-// watch polls the server for progress and reports it, until the connection ends.
-func (c *Conn) watch() {
-	for range time.Tick(heartbeat) {
+// pollProgress polls the server for progress and reports it, until the connection ends.
+func (c *Conn) pollProgress() {
+	for range time.Tick(heartbeatInterval) {
 		var line string
 		err := c.client.Call("host.Progress", true, &line)
 		if err != nil {

@@ -38,12 +38,12 @@ func Serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 // A server has the methods that a [Conn] calls.
 type server struct {
 	self, lockFile string
-	ctx            context.Context          // ends with the connection
-	stderr         atomic.Pointer[messages] // the standard error of the running command
+	ctx            context.Context            // ends with the connection
+	stderr         atomic.Pointer[stderrTail] // the standard error of the running command
 
-	running   sync.Mutex // held during a call that changes the host
-	lock      *os.File
-	temporary []string // directories to remove when the connection ends
+	running  sync.Mutex // held during a call that changes the host
+	lock     *os.File
+	tempDirs []string // directories to remove when the connection ends
 }
 
 func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
@@ -59,12 +59,12 @@ func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) er
 		return err
 	}
 
-	go methods.ServeConn(duplex{watched{in, time.AfterFunc(silence, cancel)}, out})
+	go methods.ServeConn(duplex{idleReader{in, time.AfterFunc(idleTimeout, cancel)}, out})
 	<-ctx.Done()
 
 	// Clean up. The mutex is never unlocked, so that no later call can change the host.
 	s.running.Lock()
-	for _, dir := range s.temporary {
+	for _, dir := range s.tempDirs {
 		_ = os.RemoveAll(dir) // the next connection tries again
 	}
 
@@ -87,18 +87,18 @@ type duplex struct {
 	io.WriteCloser
 }
 
-// watched is a reader that fires a timer when its input ends, or when no data arrives within [silence].
-type watched struct {
+// idleReader is a reader that fires a timer when its input ends, or when no data arrives within [idleTimeout].
+type idleReader struct {
 	io.Reader
 	timer *time.Timer
 }
 
-func (w watched) Read(p []byte) (int, error) {
+func (w idleReader) Read(p []byte) (int, error) {
 	n, err := w.Reader.Read(p)
 	if err != nil {
 		w.timer.Reset(0)
 	} else {
-		w.timer.Reset(silence)
+		w.timer.Reset(idleTimeout)
 	}
 	return n, err
 }

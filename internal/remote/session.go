@@ -36,7 +36,7 @@ type Session struct {
 	Dial func(context.Context, Destination) (Host, error)
 
 	mu       sync.Mutex
-	like     Destination // the first user and the first port that the user has typed
+	defaults Destination // the first user and the first port that the user has typed
 	machines []*Machine  // indexed by [Holder.Login]; the entry of a closed connection is nil
 }
 
@@ -46,7 +46,7 @@ type Machine struct {
 	Destination Destination // the first destination that reached the host
 	IsHere      bool        // the host was reached without ssh
 
-	users int // the number of Reach calls that use the machine; guarded by Session.mu
+	useCount int // the number of Reach calls that use the machine; guarded by Session.mu
 }
 
 // A Target holds the known names and addresses of a host.
@@ -55,7 +55,7 @@ type Target struct {
 	Address, Name string      // the host's address and name in the cluster; either may be empty
 
 	// Check returns an error if m is not the intended machine. Reach then tries the next destination. Check is optional.
-	Check func(m *Machine, way Destination) error
+	Check func(m *Machine, dest Destination) error
 }
 
 // Parse parses a destination that the user has typed. The session remembers the first user name and port, and also tries
@@ -65,8 +65,8 @@ func (s *Session) Parse(typed string) Destination {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.like.User = cmp.Or(s.like.User, d.User)
-	s.like.Port = cmp.Or(s.like.Port, d.Port)
+	s.defaults.User = cmp.Or(s.defaults.User, d.User)
+	s.defaults.Port = cmp.Or(s.defaults.Port, d.Port)
 	return d
 }
 
@@ -82,12 +82,12 @@ func (s *Session) Ways(t Target) (ways []Destination) {
 	}
 
 	add(t.Typed)
-	add(Destination{User: cmp.Or(t.Typed.User, s.like.User), Host: t.Typed.Host, Port: t.Typed.Port})
+	add(Destination{User: cmp.Or(t.Typed.User, s.defaults.User), Host: t.Typed.Host, Port: t.Typed.Port})
 	for _, name := range []string{t.Address, t.Name} {
 		if d := (Destination{Host: name}); d.IsPlain() {
-			d.User = cmp.Or(t.Typed.User, s.like.User)
+			d.User = cmp.Or(t.Typed.User, s.defaults.User)
 			add(d)
-			d.Port = cmp.Or(t.Typed.Port, s.like.Port)
+			d.Port = cmp.Or(t.Typed.Port, s.defaults.Port)
 			add(d)
 		}
 	}
@@ -100,17 +100,17 @@ func (s *Session) Ways(t Target) (ways []Destination) {
 // If all destinations fail, Reach returns the first error. If another command holds the lock, the error wraps a
 // [*LockedError].
 func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error) {
-	for _, way := range s.Ways(t) {
-		m, err := s.login(ctx, way)
+	for _, dest := range s.Ways(t) {
+		m, err := s.login(ctx, dest)
 		if err == nil && t.Check != nil {
-			err = t.Check(m, way)
+			err = t.Check(m, dest)
 			if err != nil {
 				s.release(m)
 			}
 		}
 
 		// The name may resolve to a different machine, so a lock found there does not prove that the target is locked.
-		mayBeOther := first != nil && way.Host == t.Name && t.Name != t.Address
+		mayBeOther := first != nil && dest.Host == t.Name && t.Name != t.Address
 		switch {
 		case err == nil:
 			return m, nil
@@ -125,7 +125,7 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 // login connects to d and locks the host. If the session already has a connection to that host, login returns the existing
 // Machine.
 func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
-	existing := s.use(func(_ int, m *Machine) bool { return m.users > 0 && m.Destination == d })
+	existing := s.acquire(func(_ int, m *Machine) bool { return m.useCount > 0 && m.Destination == d })
 	if existing != nil {
 		return existing, nil
 	}
@@ -154,7 +154,7 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 
 	// If this session holds the lock, use the connection that took it. That may be an earlier connection under another
 	// name.
-	locked := s.use(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login })
+	locked := s.acquire(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login })
 	if locked != nil || err != nil {
 		return locked, err
 	}
@@ -180,14 +180,14 @@ func (s *Session) dial(ctx context.Context, d Destination) (m *Machine, err erro
 	return m, err
 }
 
-// use returns the first connected machine that matches, and increments its use count. It returns nil if no machine matches.
-func (s *Session) use(isWanted func(login int, m *Machine) bool) *Machine {
+// acquire returns the first connected machine that matches, and increments its use count. It returns nil if no machine matches.
+func (s *Session) acquire(isWanted func(login int, m *Machine) bool) *Machine {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	for login, m := range s.machines {
 		if m != nil && isWanted(login, m) {
-			m.users++
+			m.useCount++
 			return m
 		}
 	}
@@ -198,9 +198,9 @@ func (s *Session) use(isWanted func(login int, m *Machine) bool) *Machine {
 // mistake therefore does not stay locked.
 func (s *Session) release(m *Machine) {
 	s.mu.Lock()
-	m.users--
+	m.useCount--
 	i := slices.Index(s.machines, m)
-	isUnused := m.users <= 0 && i >= 0
+	isUnused := m.useCount <= 0 && i >= 0
 	if isUnused {
 		s.machines[i] = nil
 	}

@@ -42,8 +42,8 @@ func sudoCaller() *caller {
 	return c
 }
 
-// own makes cmd run as the user who called sudo. If c is nil, cmd is returned unchanged.
-func (c *caller) own(cmd *exec.Cmd) *exec.Cmd {
+// runAs makes cmd run as the user who called sudo. If c is nil, cmd is returned unchanged.
+func (c *caller) runAs(cmd *exec.Cmd) *exec.Cmd {
 	if c != nil {
 		cmd.SysProcAttr.Credential = &c.Credential
 		cmd.Env = c.variables
