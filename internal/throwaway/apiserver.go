@@ -240,20 +240,20 @@ func (a *APIServer) request(ctx context.Context, path string, read func(io.Reade
 		return read(resp.Body)
 	}
 
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	status := &StatusError{Code: resp.StatusCode}
-	decodeErr := json.Unmarshal(answer, status)
+	decodeErr := json.Unmarshal(body, status)
 	if decodeErr != nil || status.Message == "" {
-		status.Message = resp.Status + ": " + failedChecks(string(answer))
+		status.Message = resp.Status + ": " + failedChecks(string(body))
 	}
 	return errors.Join(err, status)
 }
 
 // failedChecks extracts the failed checks from a /readyz response. It returns the whole response if no check has failed.
-func failedChecks(answer string) string {
-	failed := slices.DeleteFunc(strings.Split(answer, "\n"), func(line string) bool { return !strings.HasPrefix(line, "[-]") })
+func failedChecks(body string) string {
+	failed := slices.DeleteFunc(strings.Split(body, "\n"), func(line string) bool { return !strings.HasPrefix(line, "[-]") })
 	if len(failed) == 0 {
-		return strings.TrimSpace(answer)
+		return strings.TrimSpace(body)
 	}
 	return strings.Join(failed, ", ")
 }

@@ -47,7 +47,7 @@ func Sweep(parent string) (removed []string) {
 	entries, _ := os.ReadDir(parent)
 	for _, e := range entries {
 		dir := filepath.Join(parent, e.Name())
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), dirPrefix) || !abandoned(dir) {
+		if !e.IsDir() || !strings.HasPrefix(e.Name(), dirPrefix) || !isAbandoned(dir) {
 			continue
 		}
 		err := os.RemoveAll(dir)
@@ -58,8 +58,8 @@ func Sweep(parent string) (removed []string) {
 	return removed
 }
 
-// abandoned reports whether the process that made dir is gone.
-func abandoned(dir string) bool {
+// isAbandoned reports whether the process that made dir is gone.
+func isAbandoned(dir string) bool {
 	l, err := lock(dir, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		// The lock file is missing. An empty directory is still being created. In any other directory, a removal was
