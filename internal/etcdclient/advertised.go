@@ -6,14 +6,17 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Advertised returns the client URLs of all members, from the first endpoint that answers within six seconds, or nil.
+// Advertised returns the configured endpoints followed by the client URLs of all members. It uses the member list of the
+// first endpoint that responds, and returns nil if no endpoint responds within six seconds.
 func (c Config) Advertised(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, 3*ownTimeout)
 	defer cancel()
+
 	answers := make(chan []string, len(c.Endpoints))
 	for _, endpoint := range c.Endpoints {
 		go func() { answers <- c.advertisedBy(ctx, endpoint) }()
 	}
+
 	for range c.Endpoints {
 		if urls := <-answers; urls != nil {
 			return Learn(c.Endpoints, urls)
@@ -28,6 +31,7 @@ func (c Config) advertisedBy(ctx context.Context, endpoint string) (urls []strin
 		return nil
 	}
 	defer client.Close()
+
 	list, _ := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	for _, m := range list.GetMembers() {
 		urls = append(urls, m.ClientURLs...)

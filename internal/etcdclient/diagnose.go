@@ -15,12 +15,13 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// probeTimeout is how long a server may take to refuse a certificate.
+// probeTimeout is how long Diagnose waits for a server to reject the client certificate.
 const probeTimeout = 2 * time.Second
 
-// Diagnose is [Explain] for a connection that failed. A server refuses a client
-// certificate only after the handshake, and gRPC then reports either the TLS alert or
-// a broken pipe. Diagnose connects again to get the alert, and to find out why there is no answer.
+// Diagnose is like [Explain], but connects again to find out why a connection failed or timed out.
+//
+// A server rejects a client certificate only after the handshake, and gRPC then reports either the TLS alert or just a
+// broken pipe. The second connection reads the alert directly.
 func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error {
 	explained := c.Silence(ctx, endpoint, Explain(endpoint, err))
 	if pasted := textfile.Pasted(c.Password); pasted != "" && hasReason(explained, wrongPassword) {
@@ -29,17 +30,21 @@ func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error 
 	if explained == nil || strings.HasPrefix(endpoint, "http://") {
 		return explained
 	}
+
+	// If the reason is still unclear, ask the server for its TLS alert.
 	if fail.Hint(explained) == "" || hasReason(explained, closed) {
 		if alert := c.alert(ctx, endpoint); alert != nil {
 			explained = Explain(endpoint, alert)
 		}
 	}
+
 	_, outdated := parsePeriod(err.Error())
 	if outdated || hasReason(explained, refusedAsExpired) {
 		if named := c.outOfDate(endpoint, err); named != nil {
 			return named
 		}
 	}
+
 	switch {
 	case hasReason(explained, refusedAsExpired):
 		return c.clocksDiffer(endpoint, err)
@@ -58,26 +63,28 @@ func hasReason(err error, reason string) bool {
 	return ok && e.reason == reason
 }
 
-// certificateForClients reports whether the client certificate is valid for clients. One
-// without extended key usages is valid for all.
+// certificateForClients reports whether the client certificate allows client authentication. A certificate without
+// extended key usages allows every use.
 func (c Config) certificateForClients() bool {
 	pair, err := c.keyPair()
 	if err != nil {
-		return true // the problem is another one
+		return true // an unreadable certificate is a different problem
 	}
 	usages := pair.Leaf.ExtKeyUsage
 	return len(usages)+len(pair.Leaf.UnknownExtKeyUsage) == 0 ||
 		slices.Contains(usages, x509.ExtKeyUsageClientAuth) || slices.Contains(usages, x509.ExtKeyUsageAny)
 }
 
-// alert returns the TLS alert with which a server refuses us, or nil.
+// alert connects to a server and returns the TLS alert with which the server rejects this client, or nil.
 func (c Config) alert(ctx context.Context, endpoint string) error {
 	config, err := c.TLS()
 	if err != nil || config == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	config.NextProtos = []string{"h2"}
 	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{}, Config: config}).DialContext(ctx, "tcp", hostOf(endpoint))
 	if err == nil {
@@ -87,13 +94,14 @@ func (c Config) alert(ctx context.Context, endpoint string) error {
 		}
 		_, err = conn.Read(make([]byte, 1))
 	}
+
 	if err != nil && strings.Contains(err.Error(), "remote error: tls") {
 		return err
 	}
 	return nil
 }
 
-// hostOf is the host and port of an endpoint, which may be a URL.
+// hostOf returns the host and port of an endpoint, which may be a URL.
 func hostOf(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
 		return u.Host

@@ -13,16 +13,16 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// discoverTimeout lets a resolver try its servers, of which each may take seconds.
+// discoverTimeout limits the SRV lookup. The resolver may try several DNS servers, and each attempt can take seconds.
 const discoverTimeout = 30 * time.Second
 
-// Discover returns the client URLs in the SRV records of a domain, as etcdctl
-// --discovery-srv does. service is the suffix in the names of the records, or "".
-// Without insecure, http:// URLs are omitted.
+// Discover returns the client URLs in the SRV records of a domain, like etcdctl --discovery-srv. The service argument is
+// an optional suffix for the record names. The result includes http:// URLs only if insecure is true.
 func Discover(ctx context.Context, domain, service string, insecure bool) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
-	// GetClient takes no context.
+
+	// GetClient takes no context, so it runs in the background and is abandoned after the timeout.
 	found, err := timer.Start(func() (*srv.SRVClients, error) { return srv.GetClient("etcd-client", domain, service) }).Wait(ctx, 0, nil)
 	if errors.Is(err, timer.ErrAbandoned) {
 		err = ctx.Err()
@@ -30,6 +30,7 @@ func Discover(ctx context.Context, domain, service string, insecure bool) ([]str
 	if err != nil {
 		return nil, fail.WithHint(fmt.Errorf("discover etcd in %s: %w", domain, err), "%s", recordsOf(domain, service))
 	}
+
 	var urls []string
 	for _, url := range found.Endpoints {
 		if insecure || !strings.HasPrefix(url, "http://") {

@@ -7,25 +7,24 @@ import (
 	"sync"
 )
 
-// Endpoints are the endpoints of one cluster for requests that any member can answer. They may be used
-// concurrently.
+// Endpoints is a list of one cluster's endpoints, for requests that any member can answer. It is safe for concurrent use.
 type Endpoints struct {
 	mu  sync.Mutex
-	all []string // the one that answered last comes first
+	all []string // the endpoint that answered most recently comes first
 }
 
-// NewEndpoints returns endpoints that are asked in this order at first.
+// NewEndpoints returns a list that initially tries the endpoints in the given order.
 func NewEndpoints(endpoints []string) *Endpoints { return &Endpoints{all: slices.Clone(endpoints)} }
 
-// FinalError ends [Endpoints.Try]: another endpoint would give the same answer.
+// FinalError wraps an error that every endpoint would return. It stops [Endpoints.Try] from trying further endpoints.
 type FinalError struct{ Err error }
 
 func (e FinalError) Error() string { return e.Err.Error() }
 
 func (e FinalError) Unwrap() error { return e.Err }
 
-// Try calls request with one endpoint after the other, until one answers or ctx ends. It returns the error in
-// a [FinalError], or the errors of all endpoints that it tried.
+// Try sends a request to one endpoint after another, until the request succeeds or the context ends. If the request
+// returns a [FinalError], Try returns the wrapped error at once. If all attempts fail, Try returns their joined errors.
 func (e *Endpoints) Try(ctx context.Context, request func(endpoint string) error) error {
 	var errs []error
 	for _, endpoint := range e.All() {
@@ -34,6 +33,7 @@ func (e *Endpoints) Try(ctx context.Context, request func(endpoint string) error
 			e.prefer(endpoint)
 			return nil
 		}
+
 		if final, ok := errors.AsType[FinalError](err); ok {
 			return final.Err
 		}
@@ -45,7 +45,7 @@ func (e *Endpoints) Try(ctx context.Context, request func(endpoint string) error
 	return errors.Join(errs...)
 }
 
-// All returns the endpoints in the order in which they are asked.
+// All returns the endpoints in the order in which they are tried.
 func (e *Endpoints) All() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -60,7 +60,7 @@ func (e *Endpoints) prefer(endpoint string) {
 	}
 }
 
-// Add puts the new ones among some endpoints first.
+// Add inserts endpoints at the front of the list. It skips endpoints that are already in the list.
 func (e *Endpoints) Add(endpoints []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -68,7 +68,7 @@ func (e *Endpoints) Add(endpoints []string) {
 	e.all = append(slices.DeleteFunc(slices.Clone(endpoints), isKnown), e.all...)
 }
 
-// Retain removes all endpoints except some, and except the endpoint that answered last.
+// Retain keeps only the given endpoints and the endpoint that answered most recently.
 func (e *Endpoints) Retain(endpoints []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -76,16 +76,17 @@ func (e *Endpoints) Retain(endpoints []string) {
 	e.all = slices.DeleteFunc(e.all, func(endpoint string) bool { return !slices.Contains(kept, endpoint) })
 }
 
-// Learn adds the client URLs that members advertise, as [Learn] does, in case no other endpoint answers.
+// Learn appends the client URLs that members advertise, as fallbacks. The function [Learn] describes which URLs are skipped.
 func (e *Endpoints) Learn(advertised []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.all = Learn(e.all, advertised)
 }
 
-// Learn returns the known endpoints followed by the new ones among the client URLs that members advertise. A loopback
-// address means another member on each host. It is added only if a known endpoint is a loopback address too, because
-// then all members are on this host.
+// Learn appends the advertised client URLs to the known endpoints, without duplicates.
+//
+// It skips loopback URLs, because a loopback address reaches a different member on each host. If a known endpoint is a
+// loopback URL too, all members are assumed to run on this host, and loopback URLs are appended.
 func Learn(known, advertised []string) []string {
 	here := slices.ContainsFunc(known, OnLoopback)
 	for _, endpoint := range advertised {

@@ -21,24 +21,25 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Config has the options of a connection.
+// Config holds the options for connecting to etcd.
 type Config struct {
 	Endpoints          []string
-	CACert, Cert, Key  string // files
-	ServerName         string // that the servers' certificates must have; default: the host of the endpoint
+	CACert, Cert, Key  string // file paths
+	ServerName         string // name to verify in server certificates; default: the host of the endpoint
 	InsecureSkipVerify bool
 	InsecureTransport  bool
 	User, Password     string
-	Token              string // of a login at another member; replaces the password
+	Token              string // token from a login at another member; used instead of the password
 
-	DialTimeout      time.Duration // of a login; default: that of etcdctl, 2 s
-	CommandTimeout   time.Duration // of one short request, not of a stream
+	DialTimeout      time.Duration // timeout for a login; default: 2 s, as in etcdctl
+	CommandTimeout   time.Duration // timeout for one short request; does not apply to streams
 	KeepAliveTime    time.Duration
 	KeepAliveTimeout time.Duration
 
-	MaxReply int // bytes of one reply; default: 4 MiB, enough for every reply but large ranges
+	// MaxReply limits the size of one reply in bytes. The default of 4 MiB is enough for everything except large range requests.
+	MaxReply int
 
-	// kept replaces the files CACert, Cert and Key. See [KeepCertificates].
+	// kept is an in-memory copy of the CACert, Cert and Key files. See [KeepCertificates].
 	kept *keptCertificates
 }
 
@@ -47,33 +48,33 @@ const (
 	defaultMaxReply    = 4 << 20
 )
 
-// maxRetries limits the client's own retries, so that the caller hears of a dead
-// endpoint in well under a second.
+// maxRetries limits the etcd client's internal retries, so that a request to a dead endpoint fails in well under a second.
 const maxRetries = 2
 
-// A snapshot is one long stream of 32 KiB messages. The window lets the member
-// send on while a write waits for the disk, and the buffer takes several
-// messages at a time from the connection.
+// These gRPC buffer sizes speed up snapshots, which arrive as one long stream of 32 KiB messages. The window lets the
+// member keep sending while etcdha waits for the disk. The read buffer holds several messages at a time.
 const (
 	streamWindow = 4 << 20
 	readBuffer   = 256 << 10
 )
 
-// Dial returns a client for exactly one endpoint, so that a request about a
-// member reaches that member. It sends nothing, except for a login if there is
-// a password. The options override those that every client has. The caller closes the client.
+// Dial returns a client for exactly one endpoint, so that a request about a member reaches that member. Dial sends no
+// request, except for a login if a password is set. The gRPC options override the defaults. The caller must close the
+// client.
 func (c Config) Dial(endpoint string, options ...grpc.DialOption) (*clientv3.Client, error) {
 	cfg, err := c.load(endpoint)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Logger = zap.NewNop() // errors are returned
+
+	cfg.Logger = zap.NewNop() // the caller reports errors
 	cfg.MaxUnaryRetries = maxRetries
 	cfg.MaxCallRecvMsgSize = cmp.Or(c.MaxReply, defaultMaxReply)
 	cfg.DialOptions = append(cfg.DialOptions,
 		grpc.WithChainUnaryInterceptor(loginAtOnce, withHeader),
 		grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(streamWindow),
 		grpc.WithReadBufferSize(readBuffer))
+
 	if proxy := proxyFor(endpoint); proxy != nil {
 		dial := func(ctx context.Context, address string) (net.Conn, error) {
 			return dialWithFallback(ctx, proxy, address)
@@ -81,14 +82,15 @@ func (c Config) Dial(endpoint string, options ...grpc.DialOption) (*clientv3.Cli
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithContextDialer(dial))
 	}
 	cfg.DialOptions = append(cfg.DialOptions, options...)
+
 	client, err := clientv3.New(*cfg)
 	if err != nil {
-		return nil, c.Diagnose(context.Background(), endpoint, err) // it has its own timeout
+		return nil, c.Diagnose(context.Background(), endpoint, err) // Diagnose sets its own timeouts
 	}
 	return client, nil
 }
 
-// Check returns a [fail.ErrUsage] if a file is missing or invalid. It does not connect.
+// Check returns a [fail.ErrUsage] if a certificate or key file is missing or invalid. It does not connect to etcd.
 func (c Config) Check() error {
 	_, err := c.load(c.Endpoints[0])
 	return err
@@ -101,10 +103,12 @@ func (c Config) load(endpoint string) (*clientv3.Config, error) {
 	if (c.Cert == "") != (c.Key == "") {
 		return nil, fail.Usagef("a client certificate and its key must be set together")
 	}
+
 	security, err := c.TLS()
 	if err != nil {
 		return nil, err
 	}
+
 	cfg := &clientv3.Config{
 		Endpoints:            []string{endpoint},
 		DialTimeout:          cmp.Or(c.DialTimeout, defaultDialTimeout),
@@ -134,15 +138,15 @@ func (c Config) missing() error {
 		case one == nil:
 		case err == nil:
 			err = fmt.Errorf("read %s: %w", f.what, one)
-		default: // in the same line
+		default: // keep all errors on one line
 			err = fmt.Errorf("%w; read %s: %w", err, f.what, one)
 		}
 	}
 	return fail.As(fail.ErrUsage, err)
 }
 
-// Login logs in at an endpoint, and returns a token that is valid at every member that has applied the login. It returns ""
-// if the cluster has no authentication.
+// Login authenticates at an endpoint and returns a token. The token is valid at every member that has applied the login
+// from the raft log. Login returns "" if authentication is disabled.
 func (c Config) Login(ctx context.Context, endpoint string) (token string, err error) {
 	anonymous := c
 	anonymous.User, anonymous.Password = "", ""
@@ -151,6 +155,7 @@ func (c Config) Login(ctx context.Context, endpoint string) (token string, err e
 		return "", err
 	}
 	defer func() { _ = client.Close() }()
+
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.DialTimeout, defaultDialTimeout))
 	defer cancel()
 	r, err := client.Authenticate(ctx, c.User, c.Password)
@@ -163,13 +168,12 @@ func (c Config) Login(ctx context.Context, endpoint string) (token string, err e
 	return r.Token, nil
 }
 
-// kubeadmEndpoint is where kubeadm's static pod serves clients on its host.
+// kubeadmEndpoint is the local client URL of the etcd static pod that kubeadm creates.
 const kubeadmEndpoint = "https://127.0.0.1:2379"
 
-// KubeadmCertificates returns the client certificates of etcd that kubeadm or its guide put
-// below a PKI directory (/etc/kubernetes/pki), in the order in which [Kubeadm] looks for them.
-// The healthcheck client has all permissions that a backup needs. The last one is on a
-// control-plane node with an external etcd.
+// KubeadmCertificates returns the usual paths of etcd client certificates in kubeadm's PKI directory
+// (/etc/kubernetes/pki), in the order in which [Kubeadm] tries them. The healthcheck certificate has all permissions that
+// a backup needs. The apiserver's certificate is the fallback for a control-plane node with an external etcd.
 func KubeadmCertificates(pki string) []string {
 	return []string{
 		filepath.Join(pki, "etcd", "healthcheck-client.crt"), filepath.Join(pki, "etcd", "server.crt"),
@@ -177,8 +181,8 @@ func KubeadmCertificates(pki string) []string {
 	}
 }
 
-// Kubeadm returns how to reach the local member of a control-plane node that
-// kubeadm has set up, given its PKI directory; ok is false on other hosts.
+// Kubeadm returns the connection options for the local member of a kubeadm control-plane node. It returns false if the PKI
+// directory has no readable set of etcd certificates.
 func Kubeadm(pki string) (c Config, ok bool) {
 	c = Config{
 		Endpoints: []string{kubeadmEndpoint},

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// A server may send the reason before it closes a connection, but the reset can
+// Reason and hint for a connection that the server closed. The server may have sent a TLS alert, but the TCP reset can
 // arrive first; see [Config.Diagnose].
 const (
 	closed     = "the connection was closed"
@@ -16,8 +16,7 @@ const (
 		"certificate and its key"
 )
 
-// notAccepted is the reason if the server does not say why it refuses a client
-// certificate; see [Config.Diagnose].
+// Reason and hint for a client certificate that the server rejected without saying why; see [Config.Diagnose].
 const (
 	notAccepted     = "the server rejected this client certificate"
 	notAcceptedHint = "the certificate must be signed by the CA that etcd trusts for clients (--trusted-ca-file)"
@@ -39,7 +38,7 @@ const (
 	noHTTP2Hint = "if the endpoint is a proxy, configure it for TCP passthrough, or use a member's client URL"
 )
 
-// explanations turn a fragment of a transport error into a reason and a hint.
+// explanations map substrings of transport errors to a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
 	{"no such host", "no such host", "check the host name in the endpoint"},
@@ -81,12 +80,12 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{"invalid auth token", "the login is no longer valid", "try again"},
 }
 
-// Explain shortens the error of a request to endpoint, and adds a hint if the
-// reason is known.
+// Explain shortens the error of a request to an endpoint. It adds a hint if it recognises the cause.
 func Explain(endpoint string, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	text := err.Error()
 	if p, ok := parsePeriod(text); ok {
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate " + p.text, err}, "%s", p.hint)
@@ -94,6 +93,7 @@ func Explain(endpoint string, err error) error {
 	if strings.Contains(text, "expired certificate") {
 		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().RenewExpired())
 	}
+
 	for _, e := range explanations {
 		if strings.Contains(text, e.fragment) {
 			return withProxyFailure(&endpointError{endpoint, e.reason, err}, e.hint)
@@ -104,13 +104,14 @@ func Explain(endpoint string, err error) error {
 			"check the endpoint, and whether a firewall is dropping packets; if the member is just slow, increase the timeout or "+
 				"reduce its load")
 	}
+
 	if s, ok := status.FromError(err); ok {
-		text, _, _ = strings.Cut(s.Message(), "\n") // a proxy's error page follows
+		text, _, _ = strings.Cut(s.Message(), "\n") // later lines may be the error page of a proxy
 	}
 	return &endpointError{endpoint, text, err}
 }
 
-// Down reports whether nothing runs at any endpoint, as far as the error of one or several requests says.
+// Down reports whether an error shows that no endpoint accepted a connection. The error may join the errors of several requests.
 func Down(err error) bool {
 	for line := range strings.Lines(err.Error()) {
 		if !strings.Contains(line, "connection refused") && !strings.Contains(line, "no route to host") && !strings.Contains(line, noConnection) {

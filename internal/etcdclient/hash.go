@@ -2,16 +2,17 @@ package etcdclient
 
 import "time"
 
-// A member applies no writes while it computes HashKV. If its db is in memory, that takes half a second a GiB, and a second
-// for a million records.
+// A member applies no writes while it computes HashKV. If the db is cached in memory, the hash takes half a second per GiB
+// plus one second per million records.
 const (
 	hashTimePerGiB    = time.Second / 2
 	hashTimePerRecord = time.Microsecond
 	maxHashPause      = time.Second
 )
 
-// HashPause estimates how long a HashKV stops the writes of a member whose db has so many bytes in use. Unless the pause is short,
-// etcdha asks only at the user's request, or while a CORRUPT alarm stops all writes anyway.
+// HashPause estimates how long a HashKV request blocks the writes of a member. The size of the db is in bytes. If the
+// pause is not short, etcdha requests a hash only on the user's demand, or while a CORRUPT alarm already blocks all
+// writes.
 func HashPause(sizeInUse, records int64) (pause time.Duration, isShort bool) {
 	pause = time.Duration(float64(sizeInUse)/(1<<30)*float64(hashTimePerGiB)) + time.Duration(records)*hashTimePerRecord
 	return pause, pause <= maxHashPause

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Hosts returns the hosts of URLs. It leaves out URLs without one.
+// Hosts returns the host name of each URL. It skips URLs that have no host name.
 func Hosts(urls ...string) []string {
 	var hosts []string
 	for _, s := range urls {
@@ -23,5 +23,5 @@ func IsLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// OnLoopback reports whether an endpoint is a URL at which only this host can reach a member.
+// OnLoopback reports whether an endpoint is a loopback URL, which only the local host can reach.
 func OnLoopback(endpoint string) bool { return slices.ContainsFunc(Hosts(endpoint), IsLoopback) }

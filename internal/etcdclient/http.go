@@ -9,15 +9,17 @@ import (
 	"time"
 )
 
-// maxPage is more than a member with thousands of metrics sends, in bytes.
+// maxPage limits the size of an HTTP response body in bytes. It is enough for a member with thousands of metrics.
 const maxPage = 16 << 20
 
-// Get requests a path, such as /metrics, from the member at an endpoint. The caller closes the body, whose size is limited.
+// Get requests an HTTP path, such as /metrics, from the member at an endpoint. The size of the response body is limited.
+// The caller must close the body.
 func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response, error) {
 	security, err := c.TLS()
 	if err != nil {
 		return nil, err
 	}
+
 	switch {
 	case strings.Contains(endpoint, "://"):
 	case security != nil:
@@ -25,27 +27,32 @@ func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response,
 	default:
 		endpoint = "http://" + endpoint
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(endpoint, "/")+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	// A handshake outlives the context of its request.
+
+	// The TLS handshake needs its own timeout, because it continues after the request's context has ended.
 	transport := &http.Transport{TLSClientConfig: security, DisableKeepAlives: true, TLSHandshakeTimeout: time.Second}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
+
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxPage)
 	return resp, nil
 }
 
-// StartTime returns when the process at an endpoint was started, by its own clock. ok is false if its metrics do not say.
+// StartTime returns when the etcd process at an endpoint started, according to that host's clock. It returns false if the
+// start time cannot be read from the metrics.
 func (c Config) StartTime(ctx context.Context, endpoint string) (_ time.Time, ok bool) {
 	resp, err := c.Get(ctx, endpoint, "/metrics")
 	if err != nil {
 		return time.Time{}, false
 	}
 	defer resp.Body.Close()
+
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")
 		if seconds, _ := strconv.ParseFloat(value, 64); name == "process_start_time_seconds" && seconds > 0 {

@@ -12,12 +12,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// withHeader adds a header to replies without one, such as the member list of etcd's
-// grpc-proxy. The ids of cluster and member are then 0, which is never a valid id.
+// withHeader adds an empty header to replies that lack one, such as the member list from etcd's grpc-proxy. The cluster ID
+// and member ID in that header are 0, which is never a valid ID.
 func withHeader(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if err := invoke(ctx, method, req, reply, conn, opts...); err != nil {
 		return err
 	}
+
 	if m, ok := reply.(proto.Message); ok {
 		r := m.ProtoReflect()
 		if header := r.Descriptor().Fields().ByName("header"); header != nil {
@@ -27,20 +28,21 @@ func withHeader(ctx context.Context, method string, req, reply any, conn *grpc.C
 	return nil
 }
 
-// ErrLoginNeedsQuorum is the error of a login with a password at a member that has no
-// leader: etcd writes each login to its log. A client certificate needs no login.
+// ErrLoginNeedsQuorum means that a password login failed because the member has no leader. etcd writes each login to the
+// raft log. A client certificate works without a login.
 var ErrLoginNeedsQuorum = errors.New("password logins require quorum")
 
-// ErrLearnerLogin is the error of a login with a password at a learner. A token of a login at a voter is valid there; see
-// [Config.Login].
+// ErrLearnerLogin means that a password login failed because the member is a learner. A learner does accept a token from a
+// login at a voter; see [Config.Login].
 var ErrLearnerLogin = errors.New("a learner does not accept logins")
 
-// loginAtOnce makes a login fail at once and with the reason. By default, the client waits for a
-// connection and the member for a leader, until the deadline.
+// loginAtOnce makes a login fail immediately, with a clear error, if the member is unreachable or has no leader. By
+// default, the login would wait until its deadline.
 func loginAtOnce(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if method != pb.Auth_Authenticate_FullMethodName {
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
+
 	err := invoke(clientv3.WithRequireLeader(ctx), method, req, reply, conn, append(opts, grpc.WaitForReady(false))...)
 	switch said := rpctypes.Error(err); {
 	case errors.Is(said, rpctypes.ErrNoLeader):

@@ -18,19 +18,20 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// peer is a member in the answer of another one.
+// peer is an entry in the member list that etcd serves at its peer URL.
 type peer struct {
 	Name     string
 	PeerURLs []string
 }
 
-// peerURL returns where the member at a client URL answers other members. For a member on this host, that is a setting of
-// its process. For others, it is the next port, by convention.
+// peerURL returns the peer URL of the member at a client endpoint. For a local member, it reads the flags of the etcd
+// process. Otherwise it assumes the conventional peer port, which is the client port plus one.
 func peerURL(endpoint string, secure bool) string {
 	host, port, err := net.SplitHostPort(hostOf(endpoint))
 	if err != nil {
 		return ""
 	}
+
 	if IsLoopback(host) {
 		for _, member := range datadir.Running() {
 			flags := etcdflags.OfProcess(member.PID)
@@ -42,6 +43,7 @@ func peerURL(endpoint string, secure bool) string {
 			}
 		}
 	}
+
 	number, _ := strconv.Atoi(port)
 	scheme := "http"
 	if secure {
@@ -50,13 +52,14 @@ func peerURL(endpoint string, secure bool) string {
 	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(number+1))
 }
 
-// maxMembers is more than a list of members has, in bytes.
+// maxMembers limits the size of a member list in bytes.
 const maxMembers = 1 << 20
 
-// askPeer returns the members that an etcd looks for. It answers at its peer URL as soon as it runs.
+// askPeer fetches the member list from the peer URL of an etcd. The peer URL responds as soon as etcd runs, even without quorum.
 func askPeer(ctx context.Context, peerURL string, security *tls.Config) ([]peer, error) {
 	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, peerURL+"/members", nil)
 	if err != nil {
 		return nil, err
@@ -66,7 +69,8 @@ func askPeer(ctx context.Context, peerURL string, security *tls.Config) ([]peer,
 		return nil, err
 	}
 	defer resp.Body.Close()
-	var members []peer // etcd's JSON has the same names
+
+	var members []peer // the field names match etcd's JSON
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMembers)).Decode(&members); err != nil {
 		return nil, fmt.Errorf("%s: read members: %w", peerURL, err)
 	}
@@ -76,7 +80,7 @@ func askPeer(ctx context.Context, peerURL string, security *tls.Config) ([]peer,
 	return members, nil
 }
 
-// notListening returns the members at whose peer URLs nobody accepts connections.
+// notListening returns the name and peer URLs of each member that does not accept TCP connections at any of its peer URLs.
 func notListening(ctx context.Context, members []peer) []string {
 	listens := make([]bool, len(members))
 	var all fail.Group
@@ -87,6 +91,7 @@ func notListening(ctx context.Context, members []peer) []string {
 				if err != nil {
 					return false
 				}
+
 				conn, err := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", u.Host)
 				if err != nil {
 					return false
@@ -97,6 +102,7 @@ func notListening(ctx context.Context, members []peer) []string {
 		})
 	}
 	all.Wait()
+
 	var missing []string
 	for i, m := range members {
 		if !listens[i] {

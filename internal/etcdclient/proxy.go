@@ -20,10 +20,11 @@ import (
 // Like etcdctl, a client reaches members through the proxy in HTTPS_PROXY. That variable is often meant for the Internet only,
 // so the client connects directly if the proxy fails. The dialer of gRPC cannot do that.
 
-// proxyHeadStart is how long only the proxy is tried. It leaves half of the default timeout for a direct connection.
+// proxyHeadStart is how long the client waits for the proxy before it also tries a direct connection. The direct
+// connection gets the other half of the default dial timeout.
 const proxyHeadStart = defaultDialTimeout / 2
 
-// maxProxyReply limits the header of a proxy's reply, in bytes.
+// maxProxyReply limits the size in bytes of the header in a proxy's reply.
 const maxProxyReply = 64 << 10
 
 var errProxySilent = errors.New("does not answer")
@@ -37,7 +38,7 @@ func proxyFor(endpoint string) *url.URL {
 	return proxy
 }
 
-// An attempt is the result of one way to connect.
+// An attempt is the result of a connection attempt.
 type attempt struct {
 	conn net.Conn
 	err  error
@@ -47,6 +48,8 @@ type attempt struct {
 func dialWithFallback(ctx context.Context, proxy *url.URL, address string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// Dial directly as soon as the proxy's head start is over.
 	headStart, endHeadStart := context.WithTimeout(ctx, proxyHeadStart)
 	defer endHeadStart()
 	directly := make(chan attempt, 1)
@@ -57,6 +60,8 @@ func dialWithFallback(ctx context.Context, proxy *url.URL, address string) (net.
 		}
 		directly <- attempt{conn, err}
 	})
+
+	// If the proxy succeeds, cancel or close the direct connection.
 	tunnel, err := dialTunnel(ctx, proxy, address)
 	if err == nil {
 		cancel()
@@ -65,6 +70,8 @@ func dialWithFallback(ctx context.Context, proxy *url.URL, address string) (net.
 		}
 		return tunnel, nil
 	}
+
+	// The proxy failed or lost the race, so use the direct connection.
 	endHeadStart()
 	direct := <-directly
 	if direct.err != nil {
@@ -73,8 +80,8 @@ func dialWithFallback(ctx context.Context, proxy *url.URL, address string) (net.
 	return direct.conn, nil
 }
 
-// dialTunnel opens a tunnel with the method CONNECT: RFC 9110, section 9.3.6. Its errors omit the text of their cause, which
-// [Explain] would attribute to the member.
+// dialTunnel opens a tunnel through a proxy with HTTP CONNECT (RFC 9110, section 9.3.6). Its errors omit the underlying
+// network error, because [Explain] would blame that error on the member.
 func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, error) {
 	host := proxy.Host
 	if proxy.Port() == "" {
@@ -84,6 +91,8 @@ func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, 
 	if err != nil {
 		return nil, errProxySilent
 	}
+
+	// If the context ends, a deadline in the past interrupts the request.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	rest, err := requestTunnel(conn, proxy.User, address)
 	if !stop() {
@@ -96,7 +105,8 @@ func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, 
 	return tunnelConn{conn, io.MultiReader(rest, conn)}, nil
 }
 
-// requestTunnel returns the first bytes of the member, which may arrive together with the reply of the proxy.
+// requestTunnel sends the CONNECT request and reads the proxy's reply. It returns any bytes from the member that were read
+// together with that reply.
 func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader, error) {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Host: address}, Header: http.Header{}}
 	if user != nil {
@@ -106,6 +116,7 @@ func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader
 	if err := request.Write(conn); err != nil {
 		return nil, errProxySilent
 	}
+
 	buffer := bufio.NewReader(io.LimitReader(conn, maxProxyReply))
 	reply, err := http.ReadResponse(buffer, request)
 	if err != nil {
@@ -117,10 +128,12 @@ func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader
 	return io.LimitReader(buffer, int64(buffer.Buffered())), nil
 }
 
-// proxyFailure finds the proxy's part in an error of [dialWithFallback]. gRPC passes on only the text of a dialer's error.
+// proxyFailure matches the part of a [dialWithFallback] error that describes the proxy. A pattern is needed, because gRPC
+// passes on only the text of a dialer's error.
 var proxyFailure = regexp.MustCompile(`; the proxy \S+ (does not answer|refuses with HTTP status \d+)`)
 
-// withProxyFailure adds a hint to e. If the proxy has failed too, it says so: the proxy may be the only way to a healthy member.
+// withProxyFailure adds a hint to an endpoint error. If the proxy failed too, the message and the hint mention the proxy,
+// because the proxy may be the only route to a healthy member.
 func withProxyFailure(e *endpointError, hint string) error {
 	if failure := proxyFailure.FindString(e.err.Error()); failure != "" {
 		e.reason += failure

@@ -2,11 +2,11 @@ package etcdclient
 
 import "slices"
 
-// rejections are the reasons if a server and its client do not accept each other's certificate or password.
+// rejections lists the failure reasons that mean that a certificate or a password was rejected, by either side.
 var rejections = []string{wrongPassword, needsUser, needsCertificate, notAccepted, notForClients, notForHost, unknownCA}
 
-// IsRejected reports whether authentication has failed at all endpoints, as far as the error of one or several requests says.
-// Other failures on loopback do not count, because the etcd of this host may not run yet.
+// IsRejected reports whether an error shows that authentication failed at all endpoints. The error may join the errors of
+// several requests. Other failures at loopback endpoints are ignored, because the local etcd may not be running yet.
 func IsRejected(err error) (isRejected bool) {
 	for _, e := range endpointErrors(err) {
 		switch {

@@ -16,34 +16,39 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// An etcd opens its port for clients when it starts, and answers there only after it has found a majority of the members.
-// Until then, it already answers other members.
+// etcd opens its client port at startup, but answers clients only after it has found a majority of the members.
+// The peer port answers from the start.
 
 // ErrSearching means that an etcd has not found a majority of the members yet.
 var ErrSearching = errors.New("is waiting for a majority of the members")
 
-// silenceTimeout is long for one answer of a server that is up, and short for a person who waits.
+// silenceTimeout limits each probe that investigates a timeout. It is long enough for a running server to respond, and
+// short enough for a waiting user.
 const silenceTimeout = time.Second
 
-// noAnswer is the reason if a request takes too long.
+// noAnswer is the failure reason for a request that timed out.
 const noAnswer = "no answer in time"
 
-// noConnection is the reason if not even a connection is made.
+// noConnection is the failure reason for a timeout in which no TCP connection was established.
 const noConnection = "no connection in time"
 
-// ownTimeout is long for a member that serves the programs on its host.
+// ownTimeout is the timeout for a request to a member on this host. A healthy local member responds much sooner.
 const ownTimeout = 2 * time.Second
 
-// Answers returns an error if the member at an endpoint of this host serves no clients. A refusal is an answer.
+// Answers returns an error if the member at a local endpoint does not serve clients. A member that denies the request
+// counts as serving.
 func (c Config) Answers(ctx context.Context, endpoint string) error {
 	client, err := c.Dial(endpoint)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, ownTimeout)
 	defer cancel()
-	_, err = pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{}) // needs neither quorum nor permissions
+
+	// MemberList needs neither quorum nor permissions.
+	_, err = pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
 		return nil
 	}
@@ -55,12 +60,13 @@ func IsTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded
 }
 
-// Silence finds out why a server gave no answer in time. It returns any other error as it is. ctx is not that of the
-// request, whose time is over.
+// Silence investigates why a request timed out, and returns a more specific error. It returns errors other than timeouts
+// unchanged. The caller must pass a live context, not the expired context of the request.
 func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 	if !IsTimeout(err) || ctx.Err() != nil {
 		return err
 	}
+
 	security, tlsErr := c.TLS()
 	if tlsErr != nil {
 		return tlsErr
@@ -68,6 +74,7 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 	if strings.HasPrefix(endpoint, "http://") {
 		security = nil
 	}
+
 	conn, dialErr := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
 	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
 		return because(endpoint, err, noConnection,
@@ -78,6 +85,7 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 			"check the address, and whether its host is up; if the host is up, a firewall is dropping packets")
 	}
 	defer conn.Close()
+
 	if security != nil {
 		if old := c.outOfDate(endpoint, err); old != nil {
 			return old
@@ -89,18 +97,19 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 	return c.searching(ctx, endpoint, security, err)
 }
 
-// because returns an error with a reason and a hint of its own.
+// because wraps the error of a request with the given reason and hint.
 func because(endpoint string, err error, reason, hint string) error {
 	if known, ok := errors.AsType[*endpointError](err); ok {
-		err = known.err // without the hint for an unknown reason
+		err = known.err // drop the earlier, less specific reason and hint
 	}
 	return fail.WithHint(&endpointError{endpoint, reason, err}, "%s", hint)
 }
 
-// serves reports whether a server answers on a new connection, whatever it says.
+// serves reports whether a server responds on a new connection before the timeout. An error response also counts.
 func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
+
 	var err error
 	if security == nil {
 		_, _, err = anonymous.Get(ctx, conn, "/version")
@@ -109,15 +118,18 @@ func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 		security.InsecureSkipVerify = true
 		err = tls.Client(conn, security).HandshakeContext(ctx)
 	}
+
 	late, ok := errors.AsType[net.Error](err)
 	return !ok || !late.Timeout()
 }
 
-// searching returns the error of an etcd that serves no clients yet. It names the members that are missing.
+// searching builds the error for an etcd that accepts connections but does not serve clients yet. The error names the
+// unreachable members, if they are known.
 func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
 	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\n" +
 		"if the other members are already running, their addresses may have changed: docs/recover.md#new-addresses\n" +
 		"if a majority will never start: docs/recover.md"
+
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {
 		if p, ok := parsePeriod(askErr.Error()); ok {
@@ -127,6 +139,7 @@ func (c Config) searching(ctx context.Context, endpoint string, security *tls.Co
 		return because(endpoint, err,
 			noAnswer+": the endpoint accepts connections, so it may be an etcd member that "+ErrSearching.Error(), start)
 	}
+
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)
 	if len(missing) == 0 {

@@ -9,12 +9,14 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// TLS returns the settings of a connection with TLS, or nil for one without. As with etcdctl, a renewed client certificate
-// is used for the next connection. An error is a [fail.ErrUsage] that names the file.
+// TLS returns the TLS configuration, or nil if the connection does not use TLS. Each new connection reads the client
+// certificate again, as in etcdctl, so a renewed certificate takes effect. An error is a [fail.ErrUsage] that names the
+// file.
 func (c Config) TLS() (*tls.Config, error) {
 	if c.CACert == "" && c.Cert == "" && c.ServerName == "" && c.InsecureTransport && !c.InsecureSkipVerify {
 		return nil, nil
 	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName, InsecureSkipVerify: c.InsecureSkipVerify}
 	if c.usesKept() {
 		c.kept.applyTo(config)
@@ -31,6 +33,7 @@ func (c Config) TLS() (*tls.Config, error) {
 			config.RootCAs.AddCert(ca)
 		}
 	}
+
 	if c.Cert != "" {
 		if _, err := c.keyPair(); err != nil {
 			return nil, err
@@ -50,6 +53,7 @@ func (c Config) keyPair() (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("cannot use the client certificate %s with the private key %s: %w",

@@ -5,15 +5,16 @@ import (
 	"crypto/x509"
 )
 
-// keptCertificates is what the files of a [Config] have held.
+// keptCertificates is an in-memory copy of the certificate and key files of a [Config].
 type keptCertificates struct {
 	files [3]string
 	cas   *x509.CertPool
 	pair  *tls.Certificate // nil without a client certificate
 }
 
-// KeepCertificates reads the files of c into memory, for a command that may delete them. Later connections do not see a renewed
-// certificate. If a file cannot be read, it returns c as it is, and the first connection reports the error.
+// KeepCertificates returns a Config that holds its certificate files in memory, for commands that may delete those files.
+// Later connections do not see renewed certificates. If a file cannot be read, the Config is returned unchanged, and the
+// first connection reports the error.
 func KeepCertificates(c Config) Config {
 	config, err := c.TLS()
 	if err != nil || config == nil {
@@ -34,7 +35,8 @@ func KeepCertificates(c Config) Config {
 
 func (c Config) files() [3]string { return [3]string{c.CACert, c.Cert, c.Key} }
 
-// usesKept reports whether c has its files in memory. A copy that names other files reads those.
+// usesKept reports whether the Config uses in-memory certificates. It returns false if the file paths were changed after
+// [KeepCertificates].
 func (c Config) usesKept() bool { return c.kept != nil && c.kept.files == c.files() }
 
 func (k *keptCertificates) applyTo(config *tls.Config) {

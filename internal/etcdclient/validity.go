@@ -13,19 +13,22 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// refusedAsExpired is the reason if a server refuses a client certificate because of its dates; see [Config.Diagnose].
+// refusedAsExpired is the failure reason when a server rejects a client certificate because of its validity period; see
+// [Config.Diagnose].
 const refusedAsExpired = "the client certificate has expired according to the server's clock"
 
-// hostCommands are those of this host's installer. Without a connection, the id of the cluster is not known.
+// hostCommands returns the commands of the installer that set up this host. It passes cluster ID 0, because the ID is
+// unknown without a connection.
 var hostCommands = sync.OnceValue(func() installer.Commands { return etcdflags.OfHost("/").CommandsFor(0) })
 
-// period says why a certificate is not valid now.
+// period explains why a certificate is outside its validity period.
 type period struct {
 	text, hint string
-	hasExpired bool // otherwise, it is not valid yet
+	hasExpired bool // false means that the certificate is not valid yet
 }
 
-// periodError matches what crypto/x509 says of the dates. Behind gRPC, the error has no other form.
+// periodError matches the message of crypto/x509 for a certificate outside its validity period. A pattern is needed,
+// because gRPC passes on only the text of the error.
 var periodError = regexp.MustCompile(`current time ([0-9TZ:+-]+) is (before|after) ([0-9TZ:+-]+)`)
 
 func parsePeriod(text string) (p period, ok bool) {
@@ -33,6 +36,7 @@ func parsePeriod(text string) (p period, ok bool) {
 	if found == nil {
 		return period{}, false
 	}
+
 	if found[2] == "after" {
 		return period{text: "expired on " + found[3], hint: hostCommands().RenewExpired(), hasExpired: true}, true
 	}
@@ -43,9 +47,10 @@ func parsePeriod(text string) (p period, ok bool) {
 	}, true
 }
 
-// periodOf returns why a certificate is not valid now, by the clock that TLS uses.
+// periodOf explains why a certificate is outside its validity period, using the same clock as crypto/tls. It returns false
+// if the dates are valid.
 func periodOf(cert *x509.Certificate) (p period, ok bool) {
-	_, err := cert.Verify(x509.VerifyOptions{Roots: x509.NewCertPool()}) // checks the dates first
+	_, err := cert.Verify(x509.VerifyOptions{Roots: x509.NewCertPool()}) // Verify checks the dates before the chain
 	if invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err); !isInvalid || invalid.Reason != x509.Expired {
 		return period{}, false
 	}
@@ -58,16 +63,19 @@ func OutOfDate(cert *x509.Certificate) string {
 	return p.text
 }
 
-// outOfDate returns an error that names the file of a client certificate or a CA that is not valid now, or nil.
+// outOfDate returns an error if the client certificate or the CA is outside its validity period. The error names the file.
 func (c Config) outOfDate(endpoint string, err error) error {
 	for _, file := range []struct{ what, name string }{{"client certificate", c.Cert}, {"CA", c.CACert}} {
 		if file.name == "" {
 			continue
 		}
-		certs, _ := CertificatesIn(file.name) // it was read before
+
+		certs, _ := CertificatesIn(file.name) // read errors were reported when the client was created
 		if file.name == c.Cert && len(certs) > 1 {
-			certs = certs[:1] // CAs follow
+			certs = certs[:1] // the remaining certificates are the CA chain
 		}
+
+		// One valid certificate in the file is enough.
 		var last period
 		for _, cert := range certs {
 			p, ok := periodOf(cert)
@@ -77,6 +85,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 			}
 			last = p
 		}
+
 		if last.hasExpired && file.name == c.CACert {
 			last.hint = "kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 		}
@@ -93,7 +102,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 	return nil
 }
 
-// clocksDiffer returns the error of a server that refuses the client certificate as expired, although it is valid here.
+// clocksDiffer builds the error for a client certificate that is valid by the local clock, but that the server rejects as expired.
 func (c Config) clocksDiffer(endpoint string, err error) error {
 	certs, readErr := CertificatesIn(c.Cert)
 	if readErr != nil {
