@@ -1,7 +1,7 @@
 // Package atomicfile writes files atomically and durably: after a crash, a file is complete or does not exist.
 //
-// A new file has no name if the system supports that, or else a temporary one that starts with a dot. Commit syncs
-// the file, gives it its name, and syncs the directory.
+// A new file is unnamed if the system supports O_TMPFILE. Otherwise it has a temporary name that starts with a dot.
+// Commit syncs the file, moves it to its final path, and syncs the directory.
 package atomicfile
 
 import (
@@ -17,22 +17,23 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Mode of every file written here: a snapshot holds every Secret of a cluster.
+// Mode is the permission of every file that this package writes. Only the owner has access, because a snapshot contains
+// every Secret of a cluster.
 const Mode fs.FileMode = 0o600
 
-// FlushSize is how much to write before [StartFlush]. It is enough for a disk to write at full speed.
+// FlushSize is the number of bytes to write between calls of [StartFlush]. This size lets a disk write at full speed.
 const FlushSize = 8 << 20
 
-// PacedSize is how much [FlushPaced] should write at a time. Twice as much can be on its way to the disk, for which
-// the sync of another process then waits a few milliseconds.
+// PacedSize is the number of bytes to pass to each call of [FlushPaced]. At most twice this amount is in flight to the
+// disk, which delays another process's fsync by only a few milliseconds.
 const PacedSize = 2 << 20
 
-// File is a file that has not got its name yet. Write to it, and then call Commit or Abort. Abort after
-// Commit does nothing, so that it can be deferred.
+// File is a file that is not yet visible at its final path. Write to the file, and then call Commit or Abort. Abort does
+// nothing after Commit, so Abort can be deferred.
 type File struct {
 	*os.File
 	path  string
-	temp  string // "" while the file has no name
+	temp  string // temporary path, or "" while the file is unnamed
 	ended bool
 }
 
@@ -44,6 +45,7 @@ func Create(path string) (*File, error) {
 	} else if !errors.Is(err, errors.ErrUnsupported) {
 		return nil, err
 	}
+
 	temp := tempName(path)
 	f, err := os.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, Mode)
 	if err != nil {
@@ -52,13 +54,14 @@ func Create(path string) (*File, error) {
 	return &File{File: f, path: path, temp: temp}, nil
 }
 
-// Scratch returns a file in dir without a name, which disappears with the process. On some systems, it has a temporary
-// name until Scratch returns.
+// Scratch creates an unnamed file in a directory. The file disappears when the process ends. On some systems, the file has
+// a temporary name until Scratch returns.
 func Scratch(dir string) (*os.File, error) {
 	f, err := Create(filepath.Join(dir, "scratch"))
 	if err != nil {
 		return nil, err
 	}
+
 	if f.temp != "" {
 		if err := os.Remove(f.temp); err != nil {
 			f.Abort()
@@ -68,8 +71,8 @@ func Scratch(dir string) (*os.File, error) {
 	return f.File, nil
 }
 
-// Commit makes the file durable and gives it its name. It replaces an existing file. After an error, the file
-// at path is unchanged, unless the error says that it is complete.
+// Commit makes the file durable and moves it to its final path, replacing any existing file. If Commit fails, the final
+// path is unchanged, unless the error message says "the file is complete".
 func (f *File) Commit() error {
 	return f.commit(os.Rename)
 }
@@ -86,9 +89,11 @@ func (f *File) CommitNew() error {
 
 func (f *File) commit(place func(from, to string) error) error {
 	defer f.Abort()
+
 	if err := Sync(f.File); err != nil {
 		return err
 	}
+
 	if f.temp == "" {
 		temp := tempName(f.path)
 		if err := linkUnnamed(f.File, temp); err != nil {
@@ -99,19 +104,23 @@ func (f *File) commit(place func(from, to string) error) error {
 	if err := f.Close(); err != nil {
 		return err
 	}
+
 	if err := place(f.temp, f.path); err != nil {
 		return err
 	}
 	f.ended = true
+
 	if err := SyncDir(filepath.Dir(f.path)); err != nil {
 		return fmt.Errorf("the file is complete, but may not survive a crash: %w", err)
 	}
 	return nil
 }
 
-// DrainDisk lets the disk store what it has in its own cache. That of a virtual disk can be so large that the sync at
-// the end takes seconds, for which all other syncs wait. It syncs the directory, because a sync of the file would write
-// all of it at once. The only error is an I/O error: Commit reports a file system that cannot sync.
+// DrainDisk makes the disk flush its own write cache. The cache of a virtual disk can be so large that the final fsync
+// takes seconds and blocks all other fsyncs.
+//
+// DrainDisk syncs the directory, because syncing the file would write the whole file at once. It returns only I/O errors.
+// If the file system does not support fsync, Commit reports that later.
 func (f *File) DrainDisk() error {
 	if err := SyncDir(filepath.Dir(f.path)); errors.Is(err, syscall.EIO) {
 		return err
@@ -134,13 +143,14 @@ func (f *File) Abort() {
 // tempPattern matches what tempName returns.
 var tempPattern = regexp.MustCompile(`^\.[A-Z2-7]{26}\.tmp$`)
 
-// Sweep removes the temporary files of killed processes from dir. No other process may write files there at
-// the same time.
+// Sweep removes the temporary files that killed processes have left in a directory. No other process may write to the
+// directory during the call.
 func Sweep(dir string) error {
 	all, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
+
 	var errs []error
 	for _, entry := range all {
 		if tempPattern.MatchString(entry.Name()) {
@@ -150,7 +160,7 @@ func Sweep(dir string) error {
 	return errors.Join(errs...)
 }
 
-// Sync makes the content of f durable. Some network file systems do not support that, which the hint of the error says.
+// Sync makes the content of a file durable. Some network file systems do not support fsync. In that case, the error has a hint.
 func Sync(f *os.File) error {
 	err := f.Sync()
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
@@ -159,7 +169,7 @@ func Sync(f *os.File) error {
 	return err
 }
 
-// SyncDir makes the names in dir durable.
+// SyncDir makes the entries of a directory durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -169,13 +179,13 @@ func SyncDir(dir string) error {
 	return Sync(d)
 }
 
-// tempName returns a random temporary name in the same directory. It does not contain the name of the file,
-// which may already have the maximum length.
+// tempName returns a random temporary path in the same directory as the given path. The temporary name does not include
+// the final name, which may already have the maximum length.
 func tempName(path string) string {
 	return filepath.Join(filepath.Dir(path), "."+rand.Text()+".tmp")
 }
 
-// MakeParents creates the missing directories above a file. Every user can pass them, whatever the umask is.
+// MakeParents creates the missing parent directories of a file. The new directories get mode 0755, regardless of the umask.
 func MakeParents(name string) error {
 	dir := filepath.Dir(name)
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// createUnnamed opens a file in dir without a name, which disappears with the process. It returns
-// errors.ErrUnsupported if the file system does not support that.
+// createUnnamed creates an unnamed file in a directory. The file disappears when the process ends. The error is
+// errors.ErrUnsupported if the file system does not support O_TMPFILE.
 func createUnnamed(dir string) (*os.File, error) {
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, uint32(Mode))
 	switch {

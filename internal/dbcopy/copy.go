@@ -1,8 +1,8 @@
-// Package dbcopy copies whole dbs from file to file, and computes the SHA-256 of a copy while it grows.
+// Package dbcopy copies etcd db files, and computes the SHA-256 of a copy while the copy is being written.
 //
-// Within one file system, Linux copies without this process reading the bytes. XFS and Btrfs then share the blocks
-// between both files (a reflink), which takes almost no time and no space. The digest is always that of the copy, as
-// it is read back: nothing relies on the copy being equal to its source.
+// Within one file system, the Linux kernel copies the bytes without passing them through this process. XFS and Btrfs then
+// share the blocks between both files (a reflink), which takes almost no time or space. The digest is always computed by
+// reading the copy back, so it does not depend on the copy being equal to the source.
 package dbcopy
 
 import (
@@ -16,22 +16,26 @@ import (
 )
 
 const (
-	// pieceSize is how much the kernel copies at a time. A reflink locks its source, so that a member that writes to it waits
-	// for one piece at most.
+	// pieceSize is the number of bytes that the kernel copies in one call. A reflink locks the source file, so this size
+	// limits how long a running member must wait to write to its db.
 	pieceSize = 4 << 20
-	// bufferSize fits into the cache of a processor.
+
+	// bufferSize is the size of the copy buffer, chosen to fit into the CPU cache.
 	bufferSize = 256 << 10
 )
 
-// Copy writes the bytes of src from off up to end to dst. The kernel copies them if src is a [syscall.Conn], such as an
-// [os.File], and dst is a [File] or an [os.File] in the same file system. report gets the offset that was reached, and end;
-// it may be nil. If src is shorter, the error is [io.ErrUnexpectedEOF].
+// Copy writes the byte range [off, end) of src to dst. If src is too short, the error is [io.ErrUnexpectedEOF]. The report
+// function may be nil. It receives the current offset and the end offset.
+//
+// The kernel does the copying if src is a [syscall.Conn], such as an [os.File], and dst is a [File] or an [os.File] in the
+// same file system.
 func Copy(ctx context.Context, dst io.Writer, src io.ReaderAt, off, end int64, report progress.Report) error {
-	var buffer []byte // nil as long as the kernel copies
+	var buffer []byte // allocated only if the kernel cannot copy
 	for off < end {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		var n int64
 		if buffer == nil {
 			if n = copyPiece(dst, src, off, min(pieceSize, end-off)); n == 0 {
@@ -43,6 +47,7 @@ func Copy(ctx context.Context, dst io.Writer, src io.ReaderAt, off, end int64, r
 				return err
 			}
 		}
+
 		if off += n; report != nil {
 			report(off, end)
 		}
@@ -50,8 +55,8 @@ func Copy(ctx context.Context, dst io.Writer, src io.ReaderAt, off, end int64, r
 	return nil
 }
 
-// copyPiece lets the kernel copy up to n bytes, and returns how many it has copied. It has no error: after 0, Copy reads and
-// writes, and that reports which file has failed.
+// copyPiece asks the kernel to copy up to n bytes, and returns the number of bytes copied. On failure it returns 0. Copy
+// then falls back to ordinary reads and writes, whose errors name the file that failed.
 func copyPiece(dst io.Writer, src io.ReaderAt, off, n int64) int64 {
 	switch dst := dst.(type) {
 	case *os.File:
@@ -78,17 +83,19 @@ func copyThrough(buffer []byte, dst io.Writer, src io.ReaderAt, off int64) error
 	return err
 }
 
-// Duplicate copies the file from to the new file to, which it leaves incomplete after an error.
+// Duplicate copies a file to a new path, which must not exist. After an error, an incomplete copy may remain.
 func Duplicate(ctx context.Context, to, from string) (err error) {
 	src, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
+
 	fi, err := src.Stat()
 	if err != nil {
 		return err
 	}
+
 	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, atomicfile.Mode)
 	if err != nil {
 		return err

@@ -8,9 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// copyFileRange appends up to n bytes of src from off on to dst, and returns how many; see copy_file_range(2). The kernel
-// tries a reflink first. [os.File.ReadFrom] is not used, because it moves the offset of a source that others read too, and
-// copies between file systems in steps of 32 KiB.
+// copyFileRange appends up to n bytes from an offset in src to dst, and returns the number of bytes copied. It uses
+// copy_file_range(2), which tries a reflink first.
+//
+// [os.File.ReadFrom] is unsuitable for two reasons. It moves the file offset of the source, which other readers share. It
+// also copies between file systems in steps of only 32 KiB.
 func copyFileRange(dst *os.File, src io.ReaderAt, off, n int64) (copied int64) {
 	file, ok := src.(syscall.Conn)
 	if !ok {
@@ -20,6 +22,7 @@ func copyFileRange(dst *os.File, src io.ReaderAt, off, n int64) (copied int64) {
 	if err != nil {
 		return 0
 	}
+
 	_ = raw.Control(func(fd uintptr) { // fails if the file is closed
 		if n, err := unix.CopyFileRange(int(fd), &off, int(dst.Fd()), nil, int(n), 0); err == nil {
 			copied = int64(n)

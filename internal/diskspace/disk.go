@@ -6,21 +6,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is the file system of a directory.
+// Disk describes the file system that contains a directory.
 type Disk struct {
 	Dir  string
 	Free int64 // bytes that users other than root can write
-	Size int64 // Free and the used bytes, as df counts them for its percentage; 0 if the file system has no limit
 
-	Reserve    int64 // [EtcdReserve] if the disk has etcd's data or may have them, and otherwise 0
-	HasEtcd    bool  // etcd's data were found on it
-	HasKubelet bool  // kubelet watches it
+	// Size is the sum of the free and used bytes, which df also uses for its percentage. Size is 0 if the file system has no limit.
+	Size int64
+
+	// Reserve is [EtcdReserve] if the disk holds or may hold etcd's data, and 0 otherwise.
+	Reserve int64
+
+	HasEtcd    bool // etcd's data was found on this disk
+	HasKubelet bool // kubelet evicts pods if this disk fills up
 
 	device, blocks uint64
 	kind           uint32
 }
 
-// Of returns the disk of a directory. It blocks if that file system hangs.
+// Of returns the disk that contains a directory. It blocks if the file system hangs.
 func Of(dir string) (Disk, error) {
 	d, err := measure(dir)
 	if err != nil {
@@ -29,13 +33,13 @@ func Of(dir string) (Disk, error) {
 	return thisHost().describe(d), nil
 }
 
-// Free returns [Disk.Free].
+// Free returns [Disk.Free] for the disk that contains a directory.
 func Free(dir string) (int64, error) {
 	d, err := measure(dir)
 	return d.Free, err
 }
 
-// measure returns a disk without the facts about its users.
+// measure returns the size and identity of the disk that contains a directory. It does not set Reserve, HasEtcd or HasKubelet.
 //
 //nolint:unconvert // the types differ between systems
 func measure(dir string) (Disk, error) {
@@ -47,6 +51,7 @@ func measure(dir string) (Disk, error) {
 	if err := unix.Stat(dir, &file); err != nil {
 		return Disk{}, err
 	}
+
 	free, used := int64(system.Bavail)*int64(system.Bsize), int64(system.Blocks-system.Bfree)*int64(system.Bsize)
 	return Disk{Dir: dir, Free: free, Size: free + used, device: uint64(file.Dev), blocks: system.Blocks, kind: uint32(system.Type)}, nil
 }
@@ -60,12 +65,12 @@ const (
 	zfs     = 0x2fc12fc1
 )
 
-// Shares reports whether a write to d takes space from other.
+// Shares reports whether two disks use the same free space.
 func (d Disk) Shares(other Disk) bool {
 	switch {
 	case d.device == other.device:
 		return true
-	case d.kind == zfs: // the pool of a dataset is not known
+	case d.kind == zfs: // the ZFS pool is unknown, so assume that all datasets share one pool
 		return other.kind == zfs
 	case d.kind == btrfs, d.kind == overlay, other.kind == overlay: // each subvolume and each overlay has its own device number
 		return d.blocks == other.blocks
@@ -73,7 +78,8 @@ func (d Disk) Shares(other Disk) bool {
 	return false
 }
 
-// mayBeSystemDisk is false for memory, for a network share, and for a disk that is too small for etcd.
+// mayBeSystemDisk reports whether the disk could hold etcd's data. It excludes in-memory file systems, network shares, and
+// disks that are too small.
 func (d Disk) mayBeSystemDisk() bool {
 	const smallest = 4 << 30 // two copies of a db at the default quota
 	return d.Size > smallest && slices.Contains([]uint32{btrfs, ext4, overlay, xfs, zfs}, d.kind)

@@ -1,8 +1,8 @@
-// Package diskspace decides whether there is room for a write. Every writer asks [Check] before it begins, and a [Meter]
-// while it writes.
+// Package diskspace decides whether a disk has room for a write. Every writer calls [Check] before it starts, and uses a
+// [Meter] while it writes.
 //
-// A writer leaves etcd and kubelet their share of a disk. How much that is depends on the [Priority] in its context.
-// The exception is [Temporary] work that is small beside the free space.
+// Writers must leave some space free for etcd and kubelet. The amount depends on the [Priority] in the writer's context.
+// [Temporary] files are exempt if they are small compared with the free space.
 package diskspace
 
 import (
@@ -18,22 +18,23 @@ import (
 type Priority int
 
 const (
-	// Routine work leaves [EtcdReserve] on a disk with etcd's data. It is the default.
+	// Routine work leaves [EtcdReserve] bytes free on a disk that holds etcd's data. Routine is the default priority.
 	Routine Priority = iota
-	// Deferrable work also keeps the disk of a node above kubelet's eviction thresholds.
+	// Deferrable work leaves the same reserve, and also keeps the free space of a node above kubelet's eviction thresholds.
 	Deferrable
-	// Urgent work may use everything: a restore, or an emergency backup.
+	// Urgent work, such as a restore or an emergency backup, may use all free space.
 	Urgent
 )
 
 type priorityKey struct{}
 
-// With returns a context for work of a priority.
+// With returns a context that carries the given priority.
 func With(ctx context.Context, p Priority) context.Context {
 	return context.WithValue(ctx, priorityKey{}, p)
 }
 
-// WithDefault is [With], unless a caller has set a priority. For example, the restore of a rehearsal is not urgent.
+// WithDefault is like [With], but keeps a priority that the context already carries. For example, a restore is urgent by
+// default, but not when it is part of a rehearsal.
 func WithDefault(ctx context.Context, p Priority) context.Context {
 	if ctx.Value(priorityKey{}) != nil {
 		return ctx
@@ -43,8 +44,8 @@ func WithDefault(ctx context.Context, p Priority) context.Context {
 
 type temporaryKey struct{}
 
-// Temporary returns a context for files that are removed when the work ends. Whatever their priority, they may take a sixteenth of
-// the free space: a nearly full disk is when a backup matters most.
+// Temporary returns a context for writing files that are removed when the work ends. Such files may use a sixteenth of the
+// free space at any priority, because a backup matters most when the disk is nearly full.
 func Temporary(ctx context.Context) context.Context {
 	return context.WithValue(ctx, temporaryKey{}, true)
 }
@@ -56,48 +57,54 @@ type promise struct {
 	bytes func() int64
 }
 
-// Behind returns a context for work that yields to another writer in dir, which still needs so many bytes.
+// Behind returns a context for work that must leave room for another writer in the given directory. The callback returns
+// the number of bytes that the other writer still needs.
 func Behind(ctx context.Context, dir string, bytes func() int64) context.Context {
 	d, err := measure(dir)
-	if err != nil { // that writer fails by itself
+	if err != nil { // the other writer will fail too, and needs no room
 		return ctx
 	}
 	return context.WithValue(ctx, promiseKey{}, promise{d, bytes})
 }
 
 const (
-	// WALSegment is the size in bytes of a file of etcd's WAL (wal.SegmentSizeBytes). etcd allocates the next file in advance.
-	// If that fails, it exits when it needs the file.
+	// WALSegment is the size in bytes of one WAL file (wal.SegmentSizeBytes). etcd allocates the next WAL file in advance.
+	// If the allocation fails, etcd exits as soon as it needs that file.
 	WALSegment = 64_000_000
 
-	// A new member has two WAL files. Later it has up to seven: the five of --max-wals, a file that awaits the purge, and the
-	// next one. Only etcd's user could count them.
+	// walGrowth is the number of bytes by which the WAL can grow. A new member has two WAL files. An older member has up
+	// to seven: five for --max-wals, one that waits to be purged, and one that is preallocated. The worst case is assumed,
+	// because only etcd's user account can count the files.
 	walGrowth = (7 - 2) * WALSegment
-	// dbGrowth is two of the steps in which bbolt extends a file (bbolt.DB.AllocSize).
+
+	// dbGrowth allows bbolt to extend the db file twice (bbolt.DB.AllocSize).
 	dbGrowth = 2 * 16 << 20
 
-	// EtcdReserve is the number of bytes that etcd needs to go on, as long as its data hardly grow.
+	// EtcdReserve is the number of free bytes that etcd needs to keep running, provided that its data grows only a little.
 	EtcdReserve = walGrowth + dbGrowth
 
-	// kubeletPercent is of [Disk.Size]. By default, kubelet evicts pods if less than 15 % of the disk with its images is available
-	// (imagefs.available; nodefs.available is 10 %). Its total includes the 5 % that ext4 keeps for root.
+	// kubeletPercent is the percentage of [Disk.Size] that must stay free for kubelet. By default, kubelet evicts pods if
+	// less than 15 % of the image disk is available (imagefs.available; nodefs.available is 10 %). The value is one point
+	// higher, because kubelet's total includes the 5 % that ext4 reserves for root.
 	kubeletPercent = 16
 
-	// smallParts divides the free space for [Temporary] work. Where kubelet's share begins, one part is the single percent between
-	// that share and kubelet's threshold. Where [EtcdReserve] begins, it is less than dbGrowth, so the WAL keeps all of its room.
+	// smallParts limits [Temporary] files to 1/smallParts of the free space. If only kubeletPercent is free, the files use
+	// at most 1 % of the disk, so kubelet does not evict pods. If only [EtcdReserve] is free, the files use less than
+	// dbGrowth, so the WAL can still grow fully.
 	smallParts = kubeletPercent / (kubeletPercent - 15)
 )
 
-// ErrReserved means that a write would take space that is left to etcd or kubelet.
+// ErrReserved means that a write would use space that is reserved for etcd or kubelet.
 var ErrReserved = errors.New("the free space is reserved")
 
-// Check returns an error unless work with the priority of ctx may write need bytes to dir. The hint says what to choose instead.
-// The error can be [ErrReserved]. Other processes may use the space later, so writers must still handle a full disk.
+// Check returns an error if a directory does not have room for the needed bytes at the context's priority. The error
+// carries the given hint, and may be [ErrReserved]. Other processes may use the space later, so writers must still handle
+// a full disk.
 func Check(ctx context.Context, dir string, need int64, hint string) error {
 	return checkMore(ctx, dir, 0, need, hint)
 }
 
-// checkMore is [Check] for a file that already has some bytes.
+// checkMore is like [Check], for a file that has already been partly written.
 func checkMore(ctx context.Context, dir string, written, need int64, hint string) error {
 	d, err := measure(dir)
 	if err != nil {
@@ -107,21 +114,26 @@ func checkMore(ctx context.Context, dir string, written, need int64, hint string
 		}
 		return fail.WithHint(err, "%s", hint)
 	}
+
 	if ctx.Value(temporaryKey{}) != nil && d.isSmall(written, need) {
 		return nil
 	}
+
 	if p, ok := ctx.Value(promiseKey{}).(promise); ok && d.Shares(p.disk) {
 		need += p.bytes()
 	}
+
 	priority, _ := ctx.Value(priorityKey{}).(Priority)
 	isPlenty := d.Free-need >= max(EtcdReserve, d.kubeletShare(priority))
-	if !isPlenty && priority != Urgent { // the search for etcd reads all processes
+
+	// Searching for etcd reads all processes, so search only if a reserve could change the result.
+	if !isPlenty && priority != Urgent {
 		d = thisHost().describe(d)
 	}
 	return fail.WithHint(d.check(priority, need), "%s", hint)
 }
 
-// isSmall reports whether a whole file is small beside the space that would be free without it.
+// isSmall reports whether a file's final size is at most 1/smallParts of the space that would be free without the file.
 func (d Disk) isSmall(written, need int64) bool { return written+need <= (d.Free+written)/smallParts }
 
 func (d Disk) check(p Priority, need int64) error {
@@ -135,6 +147,7 @@ func (d Disk) check(p Priority, need int64) error {
 	if d.Free-kept >= need {
 		return nil
 	}
+
 	err := fmt.Errorf("no room in %s: %d MiB are free, %d MiB are needed", d.Dir, d.Free>>20, need>>20+1)
 	if kept == 0 {
 		return err

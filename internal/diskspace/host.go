@@ -13,24 +13,26 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// host says which disks etcd and kubelet use.
+// host lists the disks that etcd and kubelet use on this host.
 type host struct {
 	etcd    []etcdDisk
 	kubelet []Disk
-	// isEtcdHidden means that an etcd may run here whose data cannot be found.
+
+	// isEtcdHidden means that etcd may be running on this host, although its data was not found.
 	isEtcdHidden bool
 }
 
 type etcdDisk struct {
 	Disk
-	name    string // of the directory, as etcd knows it
-	cluster uint64 // 0: not known
+	name    string // path of the directory as the etcd process sees it
+	cluster uint64 // cluster ID, or 0 if unknown
 }
 
 func (h *host) describe(d Disk) Disk {
 	if d.Size == 0 {
 		return d
 	}
+
 	d.HasEtcd = slices.ContainsFunc(h.etcd, func(e etcdDisk) bool { return d.Shares(e.Disk) })
 	if d.HasEtcd || h.isEtcdHidden && d.mayBeSystemDisk() {
 		d.Reserve = EtcdReserve
@@ -39,7 +41,8 @@ func (h *host) describe(d Disk) Disk {
 	return d
 }
 
-// OfEtcd returns each disk on which this host has data of a cluster. With orUnknown, data count whose cluster cannot be read.
+// OfEtcd returns the disks of this host that hold etcd data of the given cluster. If orUnknown is true, the result also
+// includes disks with etcd data whose cluster ID cannot be read.
 func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
 	for _, e := range thisHost().etcd {
 		isWanted := e.cluster == cluster
@@ -49,6 +52,7 @@ func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
 		if !isWanted || slices.ContainsFunc(disks, e.Shares) {
 			continue
 		}
+
 		if d, err := Of(e.Dir); err == nil {
 			d.Dir = e.name
 			disks = append(disks, d)
@@ -57,7 +61,8 @@ func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
 	return disks
 }
 
-// searchLasts limits the searches of a capture, which writes every second.
+// searchLasts is how long the result of the search for etcd's disks is cached. Without the cache, capturing the change log
+// would repeat the search every second.
 const searchLasts = 10 * time.Second
 
 var search struct {
@@ -66,7 +71,7 @@ var search struct {
 	found    *host
 }
 
-// AddDataDir names a data directory of etcd that the search may miss. It applies to the whole process.
+// AddDataDir registers an etcd data directory that the automatic search may miss. The registration applies to the whole process.
 func AddDataDir(dir string) {
 	search.Lock()
 	defer search.Unlock()
@@ -92,7 +97,7 @@ func thisHost() *host {
 var (
 	kubeletDirs = []string{"/var/lib/kubelet", "/var/lib/k0s/kubelet"}
 	imageDirs   = []string{"/var/lib/containerd", "/var/lib/containers", "/var/lib/docker", "/var/lib/rancher"}
-	podPaths    = []string{"/", "/etc/hosts"} // in a pod, they lie beside the images and in kubelet's directory
+	podPaths    = []string{"/", "/etc/hosts"} // in a pod, these are on the image disk and on kubelet's disk
 )
 
 func findHost(dataDirs []string) *host {
@@ -103,6 +108,7 @@ func findHost(dataDirs []string) *host {
 	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		h.kubelet = append(h.kubelet, measureAll(podPaths)...)
 	}
+
 	for _, dir := range dataDirs {
 		h.addDataDir(dir)
 	}
@@ -115,9 +121,12 @@ func findHost(dataDirs []string) *host {
 	for _, files := range datadir.Running() {
 		h.addRunning(files)
 	}
-	if len(h.etcd) == 0 { // only root can read kubeadm's manifest, and see the files of its etcd
+
+	// Only root can read kubeadm's manifest and see the open files of its etcd, so fall back to the default directory.
+	if len(h.etcd) == 0 {
 		h.addDataDir(datadir.Default)
 	}
+
 	isNode := len(h.kubelet) > 0
 	h.isEtcdHidden = len(h.etcd) == 0 && (isNode || main.Path != "")
 	return h
@@ -136,16 +145,18 @@ func (h *host) addRunning(files datadir.Files) {
 		return
 	}
 	owner, err := files.Owner()
-	if err != nil { // it has ended
+	if err != nil { // the etcd process has exited
 		return
 	}
+
 	root := filepath.Join("/proc", strconv.Itoa(files.PID), "root")
 	for _, dir := range []string{filepath.Join(files.DB, "../../.."), files.WAL} {
 		h.add(dir, strings.TrimPrefix(dir, root), owner)
 	}
 }
 
-// add notes the disk of a directory, if it exists. If the way to it is closed, the last directory that can be seen stands for it.
+// add records the disk of an etcd directory, if the directory exists. If permission is denied, add uses the nearest
+// accessible parent directory instead.
 func (h *host) add(dir, name string, owner datadir.Owner) {
 	d, err := measure(dir)
 	if parent := filepath.Dir(dir); os.IsPermission(err) && parent != dir {

@@ -6,31 +6,34 @@ import (
 	"io"
 )
 
-// meterStep is how many bytes are written between two checks. It is small beside [EtcdReserve].
+// meterStep is the number of bytes that are written between two checks. It is much smaller than [EtcdReserve].
 const meterStep = 1 << 20
 
-// A Meter repeats [Check] while a file grows: its size may be unknown, and other writers may have counted on the same space.
-// It is not safe for concurrent use. A nil Meter allows everything.
+// A Meter repeats [Check] while a file grows. One check is not enough, because the final size may be unknown and other
+// writers may use the same space.
+//
+// A Meter is not safe for concurrent use. A nil Meter allows all writes.
 type Meter struct {
 	check   func(written, need int64) error
 	written int64
 	allowed int64 // bytes until the next check
 }
 
-// NewMeter returns a meter for a file in dir. The arguments are those of [Check].
+// NewMeter returns a meter for a file in the given directory. The meter passes the context and the hint to [Check].
 func NewMeter(ctx context.Context, dir, hint string) *Meter {
 	return &Meter{check: func(written, need int64) error { return checkMore(ctx, dir, written, need, hint) }}
 }
 
-// Allow is called before n bytes are written. Its error is [ErrReserved]; the write itself reports a disk that is full.
+// Allow must be called before n bytes are written. It returns only [ErrReserved], because the write itself reports a full disk.
 func (m *Meter) Allow(n int64) error {
 	if m == nil {
 		return nil
 	}
+
 	if m.allowed < n {
 		step := max(n, meterStep)
 		err := m.check(m.written, step)
-		if errors.Is(err, ErrReserved) { // a whole step may be far more than the file
+		if errors.Is(err, ErrReserved) { // the file may need much less than a whole step
 			step, err = n, m.check(m.written, n)
 		}
 		if errors.Is(err, ErrReserved) {
@@ -38,6 +41,7 @@ func (m *Meter) Allow(n int64) error {
 		}
 		m.allowed = step
 	}
+
 	m.allowed, m.written = m.allowed-n, m.written+n
 	return nil
 }
