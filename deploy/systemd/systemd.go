@@ -1,6 +1,6 @@
-// Package systemd has the files with which the packages install the service, for etcdha init.
+// Package systemd embeds the files that the Linux packages use to install the service. etcdha init installs the same files.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not a public API: see docs/testing.md.
 package systemd
 
 import (
@@ -15,35 +15,35 @@ import (
 // InitDropIn is the drop-in that etcdha init writes on each host.
 const InitDropIn = "/etc/systemd/system/etcdha.service.d/init.conf"
 
-// EnvironmentFile has variables for the service that etcdha init sets up, such as those of a proxy. It is optional.
+// EnvironmentFile is an optional file with environment variables, such as proxy settings, for the service that etcdha init sets up.
 const EnvironmentFile = "/etc/etcdha/environment"
 
 var (
-	// Unit is etcdha.service.
+	// Unit is the content of the systemd unit file etcdha.service.
 	//
 	//go:embed etcdha.service
 	Unit string
 
-	// Config is /etc/etcdha/config.yaml as a package installs it.
+	// Config is the content of /etc/etcdha/config.yaml that the Linux packages install.
 	//
 	//go:embed config.yaml
 	Config string
 
-	// AddUser is a shell script that creates the user of the service, unless it exists.
+	// AddUser is a shell script that creates the service's user account if the account does not exist.
 	//
 	//go:embed preinstall.sh
 	AddUser string
 )
 
-// packagedProgram is the etcdha that [Unit] starts.
+// packagedProgram is the path of the etcdha binary that [Unit] starts.
 const packagedProgram = "/usr/bin/etcdha"
 
-// UnitFor returns [Unit] for another path of etcdha, which is quoted as systemd needs it.
+// UnitFor returns [Unit] with another path for the etcdha binary. The caller must quote the path for systemd.
 func UnitFor(program string) string {
 	return strings.Replace(Unit, "="+packagedProgram+" ", "="+program+" ", 1)
 }
 
-// earlierUnits has the SHA-256 of [Unit] in the releases that have etcdha init.
+// earlierUnits lists the SHA-256 digests of the unit files that etcdha init installed in earlier releases.
 var earlierUnits = []string{
 	"d97db9ca8559561a6ad21ea04c3d5fcb3adeb9616f135d25f0e350785c227411", // b5209023
 	"a069f9d4c65856abc9f6276fd2b432ece532255df119bb7ac7ccd57089c29017", // 970e4329
@@ -53,13 +53,14 @@ var earlierUnits = []string{
 
 var startLine = regexp.MustCompile(`(?m)^ExecStart=(.+) daemon `)
 
-// Updated returns today's unit in place of the unit of an earlier release, with the same path of etcdha. It returns any other text
-// unchanged, so that no edit is lost.
+// Updated upgrades a unit file from an earlier release to the current [Unit], and keeps the path of the etcdha binary. A
+// unit file that matches no earlier release is returned unchanged, so that the user's edits are not lost.
 func Updated(unit string) string {
 	start := startLine.FindStringSubmatch(unit)
 	if start == nil {
 		return unit
 	}
+
 	packaged := strings.Replace(unit, "="+start[1]+" ", "="+packagedProgram+" ", 1)
 	if !slices.Contains(earlierUnits, fmt.Sprintf("%x", sha256.Sum256([]byte(packaged)))) {
 		return unit
