@@ -1,5 +1,5 @@
-// Package advice builds each command line that etcdha advises for a change of members. The command that prints a line adds the flags
-// with which the user has connected: see option.AddTypedFlags.
+// Package advice builds the command lines that etcdha suggests for membership changes. The command that prints a
+// suggestion appends the user's connection flags: see option.AddTypedFlags.
 package advice
 
 import (
@@ -8,13 +8,13 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Layout says where the members of a cluster run, which decides how they are changed.
+// Layout describes where the members of a cluster run. The layout decides which flags a membership change needs.
 type Layout int
 
 const (
-	Hosts  Layout = iota // each has a host of its own, on which --ssh does the work
-	Nodes                // each is stacked on a control-plane node of kubeadm, and comes and goes with it
-	ByHand               // the user starts and stops each etcd, as when members share a host
+	Hosts  Layout = iota // each member has its own host, which etcdha manages with --ssh
+	Nodes                // each member runs on a kubeadm control-plane node, and is added and removed with that node
+	ByHand               // the user starts and stops each etcd, for example because members share a host
 )
 
 // OfHost returns the layout of a member that has a host of its own.
@@ -32,21 +32,23 @@ const (
 	AnyURL    = "URL"
 )
 
-// AskStatus is for a message that cannot know the layout or the members, as when the cluster does not answer yet.
+// AskStatus refers the user to etcdha member status. Messages use AskStatus when the layout or the members are unknown,
+// for example because the cluster does not respond yet.
 const AskStatus = "for the command, see: etcdha member status"
 
-// CleanUp is for a message about a host that may have left the cluster. Stopping its service would leave the secrets on it.
+// CleanUp points to the steps that remove etcd and its secrets from a host that has left the cluster. Stopping the service
+// is not enough, because the secrets would stay on the host.
 const CleanUp = "clean it up: docs/membership.md#a-removed-host-that-comes-back"
 
 // StartMajority is the first thing to try after a loss of quorum.
 const StartMajority = "start the hosts that are down: once a majority of the members runs, the cluster serves again"
 
-// A Change is a command of etcdha member.
+// A Change describes an "etcdha member" command.
 type Change struct {
 	Verb     string   // such as add, remove or replace
-	Names    []string // its arguments
-	PeerURLs []string // of a new member that is given by its name, not by its host
-	Gone     []string // hosts that are lost for good
+	Names    []string // positional arguments of the command
+	PeerURLs []string // peer URLs of a new member that is specified by name instead of by host
+	Gone     []string // hosts that are permanently lost
 }
 
 // Line returns the command line for a change.
@@ -58,6 +60,7 @@ func (l Layout) Line(c Change) string {
 		}
 		words = append(words, text.Quote(name))
 	}
+
 	if l != ByHand {
 		words = append(words, "--ssh")
 	}
@@ -70,33 +73,35 @@ func (l Layout) Line(c Change) string {
 	if len(c.Gone) > 0 && l != ByHand {
 		words = append(words, "--gone="+text.Quote(strings.Join(c.Gone, ",")))
 	}
+
 	return strings.Join(words, " ")
 }
 
-// Add returns the line that adds a member on a host, such as [NewHost].
+// Add returns the command line that adds a member on a host. The host may be the placeholder [NewHost].
 func (l Layout) Add(host string) string { return l.Line(Change{Verb: "add", Names: []string{host}}) }
 
-// Remove returns the line that removes a member whose host may be up.
+// Remove returns the command line that removes a member whose host may still be running.
 func (l Layout) Remove(name string) string {
 	return l.Line(Change{Verb: "remove", Names: []string{name}})
 }
 
-// Replace returns the line that moves a member to a new host.
+// Replace returns the command line that moves a member to a new host.
 func (l Layout) Replace(name string) string {
 	return l.Line(Change{Verb: "replace", Names: []string{name, NewHost}})
 }
 
-// RemoveLost returns the line that removes a member whose host is lost.
+// RemoveLost returns the command line that removes a member whose host is lost.
 func (l Layout) RemoveLost(name string) string {
 	return l.Line(Change{Verb: "remove", Names: []string{name}, Gone: []string{name}})
 }
 
-// ReplaceLost returns the line that replaces a member whose host is lost.
+// ReplaceLost returns the command line that replaces a member whose host is lost.
 func (l Layout) ReplaceLost(name string) string {
 	return l.Line(Change{Verb: "replace", Names: []string{name, NewHost}, Gone: []string{name}})
 }
 
-// Rebuild returns the line that gives a member new data on its host. A node keeps everything but its etcd.
+// Rebuild returns the command line that recreates a member with fresh data on the same host. On a control-plane node, the
+// command replaces only etcd.
 func (l Layout) Rebuild(name string, peerURLs []string) string {
 	if l == Nodes {
 		l = Hosts
@@ -104,17 +109,17 @@ func (l Layout) Rebuild(name string, peerURLs []string) string {
 	return l.Line(Change{Verb: "replace", Names: []string{name, name}, PeerURLs: peerURLs})
 }
 
-// The next changes need no work on a host, so their lines are the same in every layout.
+// The following changes need no work on a host, so their command lines are the same in every layout.
 
-// Promote returns the line that makes a learner a voter.
+// Promote returns the command line that promotes a learner to a voter.
 func Promote(name string) string { return ByHand.Line(Change{Verb: "promote", Names: []string{name}}) }
 
-// Update returns the line that tells the cluster the new peer URLs of a member, such as [AnyURL].
+// Update returns the command line that changes the peer URLs of a member. A URL may be the placeholder [AnyURL].
 func Update(name string, peerURLs ...string) string {
 	return ByHand.Line(Change{Verb: "update", Names: []string{name}, PeerURLs: peerURLs})
 }
 
-// MoveLeader returns the line that makes a member the leader.
+// MoveLeader returns the command line that makes a member the leader.
 func MoveLeader(name string) string {
 	return ByHand.Line(Change{Verb: "move-leader", Names: []string{name}})
 }

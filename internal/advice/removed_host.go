@@ -5,22 +5,23 @@ import (
 	"slices"
 )
 
-// A RemovedHost still has the data of a member that its cluster has removed.
+// A RemovedHost is a host that still stores the data of a removed member.
 type RemovedHost struct {
-	// Addresses are the IP addresses that the host has now. The one at which the members most likely reach it comes first.
+	// Addresses are the current IP addresses of the host. The address that other members most likely use comes first.
 	Addresses []string
 
-	HasKubelet  bool // it has joined Kubernetes
-	HasEtcdUnit bool // systemd starts its etcd
-	UsesOwnEtcd bool // it has a kube-apiserver that uses no other etcd
+	HasKubelet  bool // the host has joined Kubernetes
+	HasEtcdUnit bool // a systemd unit starts etcd on the host
+	UsesOwnEtcd bool // the host runs a kube-apiserver that uses only the local etcd
 }
 
-// CleanUp returns the line that cleans the host up, or "" if no address identifies it.
+// CleanUp returns the command line that cleans up the host, or "" if no address identifies the host.
 //
-// taken has the names and addresses of the current members. The line has none of them, because it would then remove that
-// member. It never has the name of the host either, which may lead to a successor.
+// The argument lists the names and addresses of the current members. The command line avoids these, because it would
+// otherwise remove a current member. It also avoids the host name, which may now resolve to a replacement host.
 func (h RemovedHost) CleanUp(taken []string) string {
-	// As in etcdha member remove, an etcd in a unit is external, even beside an apiserver. Its node stays.
+	// An etcd that runs as a systemd unit counts as external, even if the host also runs an apiserver. The Kubernetes node
+	// is then not removed. etcdha member remove follows the same rule.
 	layout := OfHost(h.HasKubelet && h.UsesOwnEtcd && !h.HasEtcdUnit)
 
 	for _, address := range h.Addresses {

@@ -1,5 +1,5 @@
-// Package anonymous asks servers as a client without credentials. It sends nothing secret, so it connects to every
-// server and verifies none: which certificate a server shows is a part of the answer.
+// Package anonymous queries servers without credentials. It sends no secrets, so it does not verify server certificates.
+// Callers receive the server's certificate as part of the result.
 package anonymous
 
 import (
@@ -15,8 +15,8 @@ import (
 	"strings"
 )
 
-// Dial connects to a TLS server, and returns its certificate. It does so even if the server refuses the client, and
-// the error says why. name selects the certificate; "" is the host of the address.
+// Dial connects to a TLS server and returns the server's certificate. If the server rejects the client, Dial returns both
+// the certificate and an error. The name argument is the TLS server name (SNI), and defaults to the host in the address.
 func Dial(ctx context.Context, address, name string) (net.Conn, *x509.Certificate, error) {
 	var cert *x509.Certificate
 	dialer := tls.Dialer{Config: &tls.Config{
@@ -27,46 +27,52 @@ func Dial(ctx context.Context, address, name string) (net.Conn, *x509.Certificat
 			return nil
 		},
 	}}
+
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	return conn, cert, err
 }
 
-// Refused reports whether an error is a TLS alert: the server has ended the connection on purpose.
+// Refused reports whether an error is a TLS alert, which means that the server ended the connection on purpose.
 func Refused(err error) bool {
 	failed, ok := errors.AsType[*net.OpError](err)
-	return ok && failed.Op == "remote error" // crypto/tls has no exported type for it
+	return ok && failed.Op == "remote error" // crypto/tls does not export a type for alerts
 }
 
 const (
-	maxBody   = 64 << 10 // more than the list of checks of an apiserver
+	maxBody   = 64 << 10 // bytes; enough for an apiserver's list of readiness checks
 	maxAnswer = 2 * maxBody
 )
 
-// Get sends a request on a connection, closes it, and returns the status and the body of the answer.
+// Get sends a GET request on a connection and returns the status and body of the response. It closes the connection.
 func Get(ctx context.Context, conn net.Conn, path string) (status int, body string, err error) {
 	defer conn.Close()
+
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := conn.SetDeadline(deadline); err != nil {
 			return 0, "", err
 		}
 	}
+
 	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", path, conn.RemoteAddr()); err != nil {
 		return 0, "", err
 	}
-	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxAnswer)), nil) // it reads headers of any size
+
+	// ReadResponse does not limit the size of headers, so the reader must be limited.
+	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxAnswer)), nil)
 	if err != nil {
 		return 0, "", err
 	}
 	defer response.Body.Close()
+
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
 	return response.StatusCode, string(data), err
 }
 
-// ErrSilent means that an apiserver serves, but does not tell anonymous clients whether it is ready.
+// ErrSilent means that an apiserver is running, but does not report its readiness to anonymous clients.
 var ErrSilent = errors.New("the apiserver does not report its readiness to anonymous clients")
 
-// Ready asks an apiserver on a connection whether it is ready, and closes the connection. The error says why it is
-// not, or is [ErrSilent].
+// Ready requests /readyz from an apiserver and closes the connection. It returns nil if the apiserver is ready,
+// [ErrSilent] if the apiserver does not report its readiness, and otherwise the reason why the apiserver is not ready.
 func Ready(ctx context.Context, conn net.Conn) error {
 	status, body, err := Get(ctx, conn, "/readyz")
 	failed := FailedChecks(body)
@@ -83,7 +89,7 @@ func Ready(ctx context.Context, conn net.Conn) error {
 	return fmt.Errorf("not ready: status %d", status)
 }
 
-// FailedChecks returns the names of the checks that failed, from the answer of an apiserver to /readyz.
+// FailedChecks returns the names of the failed checks in an apiserver's response to /readyz.
 func FailedChecks(body string) []string {
 	var failed []string
 	for line := range strings.Lines(body) {

@@ -1,4 +1,4 @@
-// Package clusterkeys judges whether the host files of a backup have the keys from which a new control plane can be built.
+// Package clusterkeys checks whether the host files in a backup contain the keys that are needed to build a new control plane.
 package clusterkeys
 
 import (
@@ -17,10 +17,10 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// A Set has some of the keys, separated by commas. It is stored in manifests. The empty Set means that nothing is known.
+// A Set is a comma-separated list of key names, as stored in backup manifests. An empty Set means that the keys are unknown.
 type Set string
 
-// The keys, and the set without any.
+// Names of the keys. None is the set that is known to contain no key.
 const (
 	None            Set = "none"
 	CA              Set = "ca"
@@ -36,8 +36,9 @@ var titles = map[Set]string{
 // Has reports whether the set is known to have a key.
 func (s Set) Has(key Set) bool { return slices.Contains(strings.Split(string(s), ","), string(key)) }
 
-// Lacks names what a new control plane needs and the set does not have, or returns "". Nodes and Pods depend on [CA] and
-// [ServiceAccounts]. An installer may need more.
+// Lacks describes the keys that a new control plane needs but that are missing from the set. It returns "" if no key is
+// missing. [CA] and [ServiceAccounts] are always required, because Nodes and Pods depend on them. The arguments are
+// additional keys that an installer requires.
 func (s Set) Lacks(more ...Set) string {
 	var missing []string
 	for _, key := range append([]Set{CA, ServiceAccounts}, more...) {
@@ -48,33 +49,38 @@ func (s Set) Lacks(more ...Set) string {
 	return english.WordSeries(missing, "and")
 }
 
-// In returns the keys among files, which are given by path.
+// In returns the set of keys that the files contain. The argument maps file paths to file contents.
 func In(files map[string][]byte) Set {
 	var certificates []*x509.Certificate
 	for _, data := range files {
 		certificates = append(certificates, textfile.Certificates(data)...)
 	}
+
 	var found []string
 	for name, data := range files {
 		candidates := textfile.Certificates(files[strings.TrimSuffix(name, ".key")+".crt"])
-		if len(candidates) == 0 { // it has no certificate under its own name
+		if len(candidates) == 0 { // NAME.key has no matching NAME.crt
 			candidates = certificates
 		}
+
 		key := keyIn(name, data, candidates)
 		if issued := underExternalCA[path.Base(name)]; issued.key != "" && files[path.Join(path.Dir(name), issued.ca)] != nil {
 			key = issued.key
 		}
+
 		if isToken(name) {
 			found = append(found, string(CA), string(ServiceAccounts))
 		} else if key != "" {
 			found = append(found, string(key))
 		}
 	}
+
 	slices.Sort(found)
 	return cmp.Or(Set(strings.Join(slices.Compact(found), ",")), None)
 }
 
-// underExternalCA has the files that kubeadm uses in place of the key of a CA.
+// underExternalCA lists the key files that kubeadm uses instead of a CA's private key when the CA is external. Each entry
+// names the CA certificate that must be in the same directory, and the key that the file replaces.
 var underExternalCA = map[string]struct {
 	ca  string
 	key Set
@@ -82,7 +88,7 @@ var underExternalCA = map[string]struct {
 	"apiserver.key": {"ca.crt", CA}, "front-proxy-client.key": {"front-proxy-ca.crt", FrontProxyCA}, "peer.key": {"ca.crt", EtcdCA},
 }
 
-// isToken reports whether a file is the token of k3s or RKE2, which opens the keys that they store in etcd.
+// isToken reports whether a file is the server token of k3s or RKE2. The token decrypts the keys that k3s and RKE2 store in etcd.
 func isToken(name string) bool { return strings.HasSuffix(name, "/server/token") }
 
 var (
@@ -91,12 +97,14 @@ var (
 	ofFrontProxy      = regexp.MustCompile(`(front-?proxy|aggregator|request-?header)[^/]*$`)
 )
 
-// keyIn returns which key a file has, or "". A CA needs its certificate, too. Only its path says what it is for.
+// keyIn returns which cluster key a file contains, or "". A CA key counts only if its certificate is also present. The
+// purpose of a key is derived from the file's path, because the content does not reveal it.
 func keyIn(name string, data []byte, certificates []*x509.Certificate) Set {
 	key := parseKey(data)
 	if key == nil {
 		return ""
 	}
+
 	public, _ := x509.MarshalPKIXPublicKey(key.Public())
 	i := slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubjectPublicKeyInfo, public) })
 	switch {
@@ -112,14 +120,16 @@ func keyIn(name string, data []byte, certificates []*x509.Certificate) Set {
 	return CA
 }
 
-// IsKey reports whether a file has a certificate, a key, or the keys for encryption at rest. A host may have its own version of any other.
+// IsKey reports whether a file contains a certificate, a key, or the keys for encryption at rest. All other files may
+// differ between hosts.
 func IsKey(name string, data []byte) bool {
 	text := string(textfile.Decode(data))
 	hasKey := strings.Contains(text, "-----BEGIN ") || strings.Contains(text, "EncryptionConfig")
 	return hasKey || isToken(name) || slices.Contains([]string{".crt", ".key", ".pem", ".pub"}, path.Ext(name))
 }
 
-// parseKey returns the first private key among PEM blocks, or nil. It keeps client-go out of the imports of package snapshot.
+// parseKey returns the first private key in PEM data, or nil. It does not use client-go's parser, so that package snapshot
+// does not depend on client-go.
 func parseKey(data []byte) crypto.Signer {
 	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
 		if key, err := x509.ParsePKCS1PrivateKey(block.Bytes); err == nil {

@@ -1,4 +1,4 @@
-// Package clutter recognises the files and directories that file systems, file servers and desktops create without being asked.
+// Package clutter recognises the files and directories that file systems, file servers and desktops create automatically.
 package clutter
 
 import (
@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// patterns are in lower case, because many shares ignore the case. Each has at most one star: path.Match is too slow for
-// every key of a listing.
+// patterns match the names of clutter files. They are in lower case, because many network shares ignore case. A pattern
+// has at most one "*" and is matched by hand, because path.Match is too slow to run on every key of a listing.
 var patterns = []string{
 	// File systems
 	"lost+found", "aquota.user", "aquota.group", ".nfs*", ".fuse_hidden*", ".zfs",
@@ -22,7 +22,7 @@ var patterns = []string{
 	".directory", ".trash*",
 }
 
-// Is reports whether a path with slashes is clutter, or lies in a directory that is.
+// Is reports whether any element of a slash-separated path is clutter.
 func Is(name string) bool {
 	for element := range strings.SplitSeq(strings.ToLower(name), "/") {
 		matches := func(pattern string) bool {

@@ -1,4 +1,4 @@
-// Package duration parses the units of time that [time.ParseDuration] does not know.
+// Package duration parses durations with units that [time.ParseDuration] does not support, such as days and weeks.
 package duration
 
 import (
@@ -12,7 +12,7 @@ import (
 // Day always has 24 hours, even if the clock changes for summer time.
 const Day = 24 * time.Hour
 
-// A Unit is a letter and its length.
+// A Unit is a unit of time, such as "d" for 24 hours.
 type Unit struct {
 	Letter byte
 	Length time.Duration
@@ -25,7 +25,7 @@ var (
 	Hours = Unit{'h', time.Hour}
 )
 
-// ErrTooLong is returned for more than about 292 years.
+// ErrTooLong is returned for a duration of more than about 292 years.
 var ErrTooLong = errors.New("too long")
 
 var errInvalid = errors.New("invalid duration")
@@ -36,6 +36,7 @@ func Parse(text string) (time.Duration, error) {
 	if err != nil || rest == "" && text != "" {
 		return total, err
 	}
+
 	d, err := time.ParseDuration(rest)
 	if err != nil || rest[0] == '-' || rest[0] == '+' || d > math.MaxInt64-total {
 		return 0, errInvalid
@@ -43,8 +44,8 @@ func Parse(text string) (time.Duration, error) {
 	return total + d, nil
 }
 
-// Cut parses whole numbers of the units at the beginning of a text, each at most once and in this order, and returns
-// the rest of the text.
+// Cut parses the start of a text as whole numbers with units, such as "1w2d", and returns their sum and the remaining
+// text. Each unit may appear at most once, in the order of the arguments.
 func Cut(text string, units ...Unit) (total time.Duration, rest string, err error) {
 	text = shorten(text)
 	for _, u := range units {
@@ -52,6 +53,7 @@ func Cut(text string, units ...Unit) (total time.Duration, rest string, err erro
 		if digits == 0 || digits == len(text) || text[digits] != u.Letter {
 			continue
 		}
+
 		n, err := strconv.ParseInt(text[:digits], 10, 64)
 		if err != nil || n > int64((math.MaxInt64-total)/u.Length) {
 			return 0, text, ErrTooLong

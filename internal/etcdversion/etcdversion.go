@@ -1,7 +1,8 @@
-// Package etcdversion decides which versions of etcd start with restored data.
+// Package etcdversion decides which versions of etcd can start with restored data.
 //
-// Since 3.6, etcd writes a storage version into its db, and exits if that is newer than itself (schema.Validate). Earlier versions
-// do not read it. The cluster version does not count: a restored cluster decides it again.
+// Since 3.6, etcd writes a storage version into its db, and exits if the storage version is newer than the binary
+// (schema.Validate). Earlier versions ignore the storage version. The cluster version does not matter, because a restored
+// cluster negotiates it again.
 package etcdversion
 
 import (
@@ -13,16 +14,16 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// firstStrict is the first version that reads the storage version.
+// firstStrict is the first etcd version that checks the storage version.
 const firstStrict = "3.6"
 
-// Server is the etcd that will start with the data.
+// Server describes the etcd binary that will start with the restored data.
 type Server struct {
-	Version string `json:"version,omitempty"` // "": unknown
-	From    string `json:"from,omitempty"`    // the file or the flag that sets it
+	Version string `json:"version,omitempty"` // empty if unknown
+	From    string `json:"from,omitempty"`    // the file or flag that selects the version
 }
 
-// Check returns a [fail.ErrUnsafe] if the server is known not to start with a db of this storage version.
+// Check returns a [fail.ErrUnsafe] if the server is known to reject a db with the given storage version.
 func (s Server) Check(storage string) error {
 	if Older(s.Version, firstStrict) || !Older(s.Version, storage) {
 		return nil
@@ -31,7 +32,8 @@ func (s Server) Check(storage string) error {
 		"change %s so that etcd %s or later is used, or restore a backup from before the upgrade", s.From, minorOf(storage))
 }
 
-// Limit says which servers do not start with a db of this storage version. It returns "" if all do.
+// Limit returns a warning that older etcd versions may reject a db with the given storage version. It returns "" if every
+// etcd version accepts the db.
 func Limit(storage string) string {
 	if !Older(firstStrict, storage) {
 		return ""
@@ -39,7 +41,8 @@ func Limit(storage string) string {
 	return fmt.Sprintf("the data comes from etcd %s, and an older etcd may not start with it", minorOf(storage))
 }
 
-// Older reports whether both versions are known, and a is of an earlier minor release than b.
+// Older reports whether the first version has an earlier minor release than the second. It returns false if either version
+// is unknown.
 func Older(a, b string) bool {
 	first, second := minorOf(a), minorOf(b)
 	return first != nil && second != nil && first.LessThan(second)

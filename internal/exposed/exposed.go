@@ -11,16 +11,17 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// patience limits the wait for a share whose server is gone. Those who use the store report that.
+// patience is the timeout for inspecting the store directory, which may be on an unreachable network share. A timeout is
+// not logged, because the code that uses the store reports the problem.
 const patience = time.Second
 
-// Warn logs a warning if the store is a directory in which every user can
-// write: they could delete or replace backups.
+// Warn logs a warning if the store is a world-writable directory, because any user could then delete or replace backups.
 func Warn(log *slog.Logger, store string) {
 	u, err := url.Parse(store)
 	if err != nil || u.Scheme != "file" && u.Scheme != "" {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	fi, err := timer.Within(ctx, log, 0, func() (os.FileInfo, error) { return os.Stat(u.Path) })

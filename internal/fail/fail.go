@@ -10,23 +10,24 @@ import (
 
 // Kinds of failure. All other errors are ordinary failures.
 var (
-	// ErrUsage: the command line is wrong or does not decide what is meant.
+	// ErrUsage means that the command line is wrong or ambiguous.
 	ErrUsage = errors.New("usage")
-	// ErrVerification: bytes, structure, records or content are wrong.
+	// ErrVerification means that the bytes, structure, records or content of the data failed a check.
 	ErrVerification = errors.New("verification failed")
-	// ErrUnsafe: refused because it could cost data or quorum.
+	// ErrUnsafe means that an operation was refused because it could lose data or quorum.
 	ErrUnsafe = errors.New("unsafe")
-	// ErrUnavailable: a store does not respond, or it is not a store. Package storage offers it to other programs.
+	// ErrUnavailable means that a store does not respond, or that the location is not a store. Package storage exports
+	// this error to other programs.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrFindings: an audit has found what the caller wants to fail on.
+	// ErrFindings means that an audit found problems that the caller asked to treat as a failure.
 	ErrFindings = errors.New("findings")
 )
 
-// ErrPermanent marks a failure that only a person can end, such as a missing bucket or a refused key. A job does not retry it.
-// The mark is added to the kind of an error, and does not change the exit code.
+// ErrPermanent marks a failure that a person must fix, such as a missing bucket or a rejected key. Jobs do not retry such
+// failures. The mark does not change the error's kind or exit code.
 var ErrPermanent = errors.New("permanent failure")
 
-// As marks err as being of kind, without changing its message.
+// As marks an error with a kind, such as [ErrUsage], without changing the message. It returns nil for a nil error.
 func As(kind, err error) error {
 	if err == nil {
 		return nil
@@ -34,23 +35,23 @@ func As(kind, err error) error {
 	return &marked{err: err, kind: kind}
 }
 
-// Usagef is an [ErrUsage] with the given message.
+// Usagef returns an [ErrUsage] with the given message.
 func Usagef(format string, args ...any) error {
 	return As(ErrUsage, fmt.Errorf(format, args...))
 }
 
-// Unsafef is an [ErrUnsafe] with the given message.
+// Unsafef returns an [ErrUnsafe] with the given message.
 func Unsafef(format string, args ...any) error {
 	return As(ErrUnsafe, fmt.Errorf(format, args...))
 }
 
-// Verificationf is an [ErrVerification] with the given message.
+// Verificationf returns an [ErrVerification] with the given message.
 func Verificationf(format string, args ...any) error {
 	return As(ErrVerification, fmt.Errorf(format, args...))
 }
 
-// WithHint adds a hint to err. An existing hint stays, because the innermost
-// one is the most specific.
+// WithHint adds a hint to an error. If the error already has a hint, that hint is kept, because the innermost hint is the
+// most specific.
 func WithHint(err error, format string, args ...any) error {
 	if err == nil || Hint(err) != "" {
 		return err
@@ -58,7 +59,7 @@ func WithHint(err error, format string, args ...any) error {
 	return &hinted{err: err, hint: fmt.Sprintf(format, args...)}
 }
 
-// ReplaceHint gives err another hint. The result keeps the message and the kind of err, but does not unwrap to it.
+// ReplaceHint replaces the hint of an error. The result has the same message and kind, but does not unwrap to the original error.
 func ReplaceHint(err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -85,7 +86,8 @@ func (m *marked) Is(target error) bool { return target == m.kind }
 // opaque hides the hint of an error.
 type opaque struct{ err error }
 
-// Error indents the other errors of a joined one: nobody can unwrap them.
+// Error indents all lines after the first. Callers cannot unwrap an opaque error, so only the indentation shows where the
+// parts of a joined error begin.
 func (o opaque) Error() string { return strings.ReplaceAll(o.err.Error(), "\n", "\n  ") }
 
 func (o opaque) Is(target error) bool { return errors.Is(o.err, target) }

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 )
 
-// Recover, when deferred, turns a panic into the error of the surrounding function and logs the stack. It also logs
-// the stack of an error that came from [Catch].
+// Recover, when deferred, turns a panic into the error of the surrounding function and logs the stack. It also logs the
+// stack of a panic that [Catch] caught earlier.
 func Recover(log *slog.Logger, err *error) {
 	if v := recover(); v != nil {
 		*err = caught(v)
@@ -20,15 +20,16 @@ func Recover(log *slog.Logger, err *error) {
 	}
 }
 
-// Catch is [Recover] for functions without a logger. The error keeps the stack until a Recover logs it.
+// Catch is like [Recover], for functions without a logger. The error stores the stack, so that a later Recover can log it.
 func Catch(err *error) {
 	if v := recover(); v != nil {
 		*err = caught(v)
 	}
 }
 
-// Group is a [sync.WaitGroup] for functions that may panic. A panic in another goroutine ends the process, because
-// the caller cannot recover from it. Group catches it, and Wait panics with it once all functions have returned.
+// Group is a [sync.WaitGroup] for functions that may panic. A panic in another goroutine normally ends the process,
+// because the caller cannot recover from it. Group catches the panic and raises it again in Wait, in the caller's
+// goroutine.
 type Group struct {
 	wait  sync.WaitGroup
 	once  sync.Once
@@ -49,7 +50,7 @@ func (g *Group) Go(f func()) {
 	})
 }
 
-// Wait waits until all functions have returned, and panics if one of them has.
+// Wait waits until all functions have returned. It panics if any function panicked.
 func (g *Group) Wait() {
 	g.wait.Wait()
 	if g.first != nil {
@@ -66,7 +67,8 @@ type panicError struct {
 
 func (p *panicError) Error() string { return fmt.Sprintf("panic: %v", p.value) }
 
-// caught has to be called while the goroutine panics: it records the stack.
+// caught converts a recovered value to an error. It records the stack, so it must be called from the deferred function
+// that recovered.
 func caught(v any) error {
 	if c, ok := v.(carried); ok {
 		return c.err
@@ -74,10 +76,10 @@ func caught(v any) error {
 	return WithHint(&panicError{value: v, stack: debug.Stack()}, "this is a bug in etcdha; see the log for the stack trace")
 }
 
-// carried is a panic of another goroutine.
+// carried is the panic value with which [Group.Wait] passes on a panic from another goroutine.
 type carried struct{ err error }
 
-// String is printed where nobody recovers.
+// String returns the original panic value and stack. The runtime prints this text if the panic is not recovered.
 func (c carried) String() string {
 	p, _ := errors.AsType[*panicError](c.err)
 	return fmt.Sprintf("%v\n\n%s", p.value, p.stack)

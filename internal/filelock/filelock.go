@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Open opens a file or a directory and takes its exclusive lock, which ends when the file is closed or the process ends.
-// If another process has a lock, the error is [unix.EWOULDBLOCK].
+// Open opens a file or directory and locks it exclusively. The lock is released when the file is closed or the process
+// ends. If another process holds a lock, the error is [unix.EWOULDBLOCK].
 func Open(name string, flag int) (*os.File, error) { return open(name, flag, unix.LOCK_EX) }
 
-// Share opens a file to read it, and takes a shared lock: nobody can take an exclusive one until the file is closed.
+// Share opens a file for reading and takes a shared lock. The shared lock prevents exclusive locks until the file is closed.
 func Share(name string) (*os.File, error) { return open(name, os.O_RDONLY, unix.LOCK_SH) }
 
 func open(name string, flag, lock int) (*os.File, error) {

@@ -1,6 +1,6 @@
-// Package finding has the codes of the findings about a cluster, and groups findings by their cause. It is pure.
+// Package finding defines the codes of the findings about a cluster, and groups findings by their cause. It performs no I/O.
 //
-// Scripts and metrics use the codes in this file, so they never change.
+// Scripts and metrics use the codes in this file, so the codes must never change.
 package finding
 
 // Quorum and the number of voters.

@@ -9,7 +9,7 @@ import (
 // Weight is the severity of a fact.
 type Weight int
 
-// Weights, the lightest first.
+// Weights, from the least to the most severe.
 const (
 	Notice Weight = iota
 	Warning
@@ -25,26 +25,27 @@ type Fact struct {
 	Remedy   string
 }
 
-// Subjects splits lists of names that are separated by commas.
+// Subjects splits comma-separated lists of names into one slice.
 func Subjects(lists ...string) []string {
 	return strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' })
 }
 
-// A Cause is one warning for people. It has the weight of its worst fact.
+// A Cause is a group of related facts that the user sees as one warning. Its weight is the highest weight of those facts.
 type Cause struct {
 	Fact
-	Details []string // texts to show between the text and the remedy
+	Details []string // extra lines to show between Text and Remedy
 
 	Root   int   // index of the fact that explains the others
-	Covers []int // indexes of all its facts in ascending order, including Root
+	Covers []int // ascending indexes of all facts in the group, including Root
 }
 
-// AtLimit says that the cluster cannot lose another voter.
+// AtLimit is the warning for a cluster that cannot lose another voter.
 const AtLimit = "One more failure will stop the cluster"
 
 // Group assigns each fact to exactly one cause.
 //
-// The worst cause comes first. Among causes of one weight, unfinished work comes first, and the others keep the order of their facts.
+// The most severe cause comes first. Among causes of equal weight, unfinished work comes first, and the remaining
+// causes keep the order of their facts.
 func Group(facts []Fact) []Cause {
 	var causes []Cause
 	for i, f := range facts {
@@ -70,8 +71,8 @@ func Group(facts []Fact) []Cause {
 	return causes
 }
 
-// nameObstacles adds to an unfinished change or restart the members that are down for another reason.
-// The command that continues the work may be refused until they are back.
+// nameObstacles adds a note to the warning about an unfinished change or restart, for each member that is down for an
+// unrelated reason. etcdha may refuse to continue the work until those members are back.
 func nameObstacles(causes []Cause) {
 	for i := range causes {
 		work := &causes[i]
@@ -112,7 +113,7 @@ func (c *Cause) addEffect(effect Fact, isShown bool) {
 	}
 }
 
-// turn orders the causes of one weight.
+// turn returns the sort key for causes of equal weight. Unfinished work sorts first.
 func (c *Cause) turn() int {
 	if slices.Contains(unfinishedWork, c.Code) {
 		return 0
@@ -120,7 +121,8 @@ func (c *Cause) turn() int {
 	return 1
 }
 
-// rootOf follows the explanations of a fact to their end. The rules have no cycle, which a test checks.
+// rootOf returns the index of a fact's root cause, by following the chain of direct causes. The loop ends because the
+// rules have no cycle, which a test checks.
 func rootOf(facts []Fact, i int) int {
 	for {
 		cause, _ := explain(facts, i)
@@ -131,7 +133,8 @@ func rootOf(facts []Fact, i int) int {
 	}
 }
 
-// explain returns the index of the fact that directly explains fact i, or -1. isShown reports whether fact i remains as a detail.
+// explain returns the index of the fact that directly causes facts[i], or -1. The second result reports whether facts[i]
+// is still shown as a detail of its cause.
 func explain(facts []Fact, i int) (cause int, isShown bool) {
 	effect := facts[i]
 	for _, r := range rules {
@@ -150,7 +153,8 @@ func explain(facts []Fact, i int) (cause int, isShown bool) {
 	return -1, false
 }
 
-// worstLike returns the index of the heaviest fact with the code and the remedy of a fact. Of several, it returns the first.
+// worstLike returns the index of the most severe fact that has the same code and remedy as the given fact. In a tie, the
+// first fact wins.
 func worstLike(facts []Fact, like Fact) int {
 	worst := -1
 	for i, f := range facts {

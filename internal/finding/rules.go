@@ -2,10 +2,11 @@ package finding
 
 import "slices"
 
-// Codes of the problems that only the verdict has. They serve the grouping, and appear in no output.
+// Codes of problems that are not findings, but that affect the overall health verdict. These codes are used only for
+// grouping, and never appear in output.
 const (
 	EtcdDown            = "etcd-down"      // no endpoint accepts a connection
-	EtcdUnchecked       = "etcd-unchecked" // the observation has failed for another reason
+	EtcdUnchecked       = "etcd-unchecked" // etcd could not be checked for any other reason
 	MemberUnhealthy     = "member-unhealthy"
 	MemberLeaderless    = "member-leaderless"
 	EmergencySaved      = "emergency-saved"
@@ -33,20 +34,21 @@ type codes = []string
 var (
 	unfinishedWork = codes{RecoveryUnfinished, ChangeUnfinished, RestartUnfinished, RewiringUnfinished}
 
-	// memberIsOut has the states in which a member does not count toward quorum.
+	// memberIsOut lists the states in which a member does not count toward quorum.
 	memberIsOut = codes{MemberDown, MemberCutOff, MemberBehind, NeverStarted, WrongMember, LeaderUnreachable}
 
-	// betweenSteps has the findings of a cluster whose members are only partly added or removed.
+	// betweenSteps lists the findings that are expected in the middle of adding or removing members.
 	betweenSteps = codes{QuorumAtLimit, ZoneQuorum, EvenVoters, ListsDiffer}
 
-	// sharedByMembers has the findings that several members usually get together. They are one warning if they have one remedy.
+	// sharedByMembers lists the findings that usually affect several members at once. Findings with the same code and
+	// remedy are merged into one warning.
 	sharedByMembers = codes{
 		AlarmNoSpace, DBNearQuota, DBFragmented, ListsDiffer, MemberMoved,
 		PeerCertificateInvalid, CertificateExpiring, CertificateExpired,
 	}
 )
 
-// A rule says which facts follow from which others. The remedy of the cause replaces theirs.
+// A rule links causes to their effects. The user sees the remedy for the cause instead of the remedies for the effects.
 type rule struct {
 	causes      codes
 	shows       codes // effects whose text remains as a detail
@@ -83,10 +85,10 @@ var rules = []rule{
 	{causes: codes{MemberMoved, PeerCertificateInvalid, MemberLeaderless}, shows: codes{MemberCutOff, MemberBehind}, sameSubject: true},
 	{causes: memberIsOut, shows: codes{MemberError, ListsDiffer, ZoneQuorum}, hides: codes{QuorumAtLimit}, sameSubject: true},
 
-	// If no failed member explains the state of the voters, unfinished work does.
+	// Unfinished work explains findings about the voters, unless a failed member has already explained them.
 	{causes: codes{RecoveryUnfinished, ChangeUnfinished}, shows: codes{ApiserversUseFew}, hides: betweenSteps},
 
-	// The cluster accepts no writes, or has lost some.
+	// The cluster accepts no writes, or has lost writes.
 	{causes: codes{AlarmCorrupt}, shows: codes{HashDiffers, MemberUnhealthy}, hides: codes{QuorumAtLimit}},
 	{causes: codes{AlarmNoSpace}, hides: codes{DBNearQuota, DBFragmented}},
 	{causes: codes{AlarmNoSpace, AlarmCorrupt, DataLost}, hides: codes{CaptureStarting, CaptureBehind}},
@@ -98,7 +100,8 @@ var rules = []rule{
 	{causes: codes{DaemonStarting}, shows: codes{NotYet, CaptureStarting}},
 }
 
-// links reports whether the rule explains effect by cause. A notice never explains a warning.
+// links reports whether the rule treats the first fact as the cause of the second. A notice is never the cause of a more
+// severe fact.
 func (r rule) links(cause, effect Fact) bool {
 	isEffect := slices.Contains(r.shows, effect.Code) || slices.Contains(r.hides, effect.Code)
 	if !isEffect || !slices.Contains(r.causes, cause.Code) {

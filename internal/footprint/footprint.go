@@ -1,7 +1,7 @@
-// Package footprint estimates how much memory work on a db needs. Manifests request that much, and a rehearsal
-// that would exceed the limit of the process or the available memory is refused.
+// Package footprint estimates how much memory etcdha needs to process a db. Generated Kubernetes manifests request the
+// estimated amount. A rehearsal is refused if the estimate exceeds the process's memory limit or the available memory.
 //
-// Only anonymous memory is estimated: the kernel drops pages of files first.
+// The estimates cover only anonymous memory, because the kernel can drop cached file pages.
 package footprint
 
 import (
@@ -11,36 +11,37 @@ import (
 )
 
 const (
-	// A run needs 128 MiB with an upload to S3 (108 in the benchmark), and 24 bytes a key.
-	// A GiB has a million keys at most, unless they are small.
+	// A job needs a base of 128 MiB if it uploads to S3 (the benchmark measured 108 MiB), plus 24 bytes per key. One GiB
+	// of db holds at most a million keys, unless the keys are small.
 	runMiB, runMiBPerGiB = 128, 32
 
-	// The process that runs a rehearsal uploads nothing.
+	// The process that runs a rehearsal needs less memory than a job, because it uploads nothing.
 	rehearsalBase = 64 << 20 // bytes
 	rehearsalKey  = 24       // bytes for each live key
 
-	// A member of a rehearsal is an etcd with an index of all keys and a map of all pages. The Go runtime keeps to this
-	// amount. Without a limit, a member took 565 MiB for a million keys in 1.5 GiB, and 431 MiB for a million small keys.
+	// Each member of a rehearsal is an etcd that holds an index of all keys and a map of all pages in memory. The estimate
+	// is also the member's Go memory limit. Without a limit, a member used 565 MiB for a million keys in a 1.5 GiB db, and
+	// 431 MiB for a million small keys.
 	memberBase    = 64 << 20 // bytes
-	memberDBShare = 16       // a byte for so many bytes of db
+	memberDBShare = 16       // a member needs 1/16 of the db size
 	memberKey     = 320      // bytes for each live key
-	usualKeyShare = 8        // as memberDBShare, for the keys if their number is not known: one for 2.5 KiB of db
+	usualKeyShare = 8        // if the key count is unknown, keys need 1/8 of the db size (one key per 2.5 KiB)
 
-	// APIServer is the memory in bytes of a kube-apiserver that a rehearsal starts. It keeps no objects. Version 1.36 took
-	// 300 MiB.
+	// APIServer is the memory in bytes for the kube-apiserver that a rehearsal starts. That apiserver caches no objects.
+	// Version 1.36 used 300 MiB.
 	APIServer = 400 << 20
 )
 
-// Run returns the memory of a job in MiB, for a db of that size in GiB.
+// Run returns the memory in MiB that a job needs. The argument is the db size in GiB.
 func Run(gibibytes int64) int64 { return runMiB + runMiBPerGiB*gibibytes }
 
-// Rehearsal returns the memory of a rehearsal with that many members in MiB, for a db of that size in GiB.
+// Rehearsal returns the memory in MiB that a rehearsal needs, given the db size in GiB and the number of members.
 func Rehearsal(gibibytes int64, members int) int64 {
 	return Run(gibibytes) + int64(members)*Member(gibibytes<<30, 0)>>20
 }
 
-// Member returns the memory in bytes of a member that a rehearsal starts. If the number of live keys is 0, it is
-// estimated from the size of the db in bytes.
+// Member returns the memory in bytes that one member of a rehearsal needs. The db size is in bytes. If the number of live
+// keys is 0, Member estimates the number from the db size.
 func Member(dbSize, keys int64) int64 {
 	index := keys * memberKey
 	if keys == 0 {
@@ -49,12 +50,15 @@ func Member(dbSize, keys int64) int64 {
 	return memberBase + dbSize/memberDBShare + index
 }
 
-// GiB is a size in bytes, rounded up.
+// GiB converts bytes to GiB, rounding up.
 func GiB(bytes int64) int64 { return (bytes + 1<<30 - 1) >> 30 }
 
-// CheckRehearsal returns a [fail.ErrUnsafe] if a rehearsal needs more memory than the limit of this process, or than
-// the host has if there is no limit. The kernel would otherwise kill the container, the service, or the etcd of this host.
-// See [Member] for the number of keys. others are the bytes for processes beside the members.
+// CheckRehearsal returns a [fail.ErrUnsafe] if a rehearsal needs more memory than this process may use. The limit is the
+// cgroup's memory limit, or else the host's total memory. Above the limit, the kernel would kill the container, the
+// service, or the host's own etcd.
+//
+// The db size and the key count are passed to [Member]. The last argument is the memory in bytes for additional processes,
+// such as a kube-apiserver.
 func CheckRehearsal(dbSize, keys int64, members int, others int64) error {
 	limit, err := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)()
 	if err != nil {
@@ -67,12 +71,14 @@ func rehearsalMiB(dbSize, keys int64, members int, others int64) int64 {
 	return (rehearsalBase + rehearsalKey*keys + int64(members)*Member(dbSize, keys) + others) >> 20
 }
 
-// check takes the limit in MiB.
+// check implements [CheckRehearsal] for a memory limit in MiB.
 func check(limit, dbSize, keys int64, members int, others int64) error {
 	need := rehearsalMiB(dbSize, keys, members, others)
 	if need <= limit {
 		return nil
 	}
+
+	// Find the smallest --db-size whose manifests request enough memory.
 	gibibytes := GiB(dbSize)
 	for Rehearsal(gibibytes, members) < need {
 		gibibytes++

@@ -1,5 +1,5 @@
-// Package httpproxy names the HTTP proxy in the errors of a Kubernetes client. Without that, a proxy's "Forbidden" reads like
-// a refusal by kube-apiserver.
+// Package httpproxy adds the address of the HTTP proxy to the errors of a Kubernetes client. Otherwise, a "Forbidden" from
+// the proxy would look as if it came from kube-apiserver.
 package httpproxy
 
 import (
@@ -11,7 +11,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// NameInErrors changes config, so that a request that gets no response through a proxy fails with the proxy's address.
+// NameInErrors changes a client configuration so that the error of a proxied request includes the proxy's address. This
+// applies only to requests that get no response.
 func NameInErrors(config *rest.Config) {
 	proxyFor := config.Proxy
 	if proxyFor == nil {
@@ -36,5 +37,5 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	return nil, err
 }
 
-// WrappedRoundTripper lets client-go reach the transport, to close its idle connections.
+// WrappedRoundTripper returns the underlying transport, so that client-go can close idle connections.
 func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }

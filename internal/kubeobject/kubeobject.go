@@ -9,14 +9,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Prefixes of stored values: k8s.io/apimachinery, runtime/serializer/protobuf, and k8s.io/apiserver, storage/value/encrypt.
+// Prefixes of the values that kube-apiserver stores. They are defined in k8s.io/apimachinery (runtime/serializer/protobuf)
+// and k8s.io/apiserver (storage/value/encrypt).
 var (
 	protobufMagic = []byte("k8s\x00")
 	encryptMagic  = []byte("k8s:enc:")
 )
 
-// Decode decodes a value into an object of its type, from protobuf or, as for custom resources, from JSON. It returns an error if the value is
-// encrypted at rest.
+// Decode decodes a stored value into an object of the matching type. The value may be protobuf, or JSON as used for custom
+// resources. Decode returns an error if the value is encrypted at rest.
 func Decode(value []byte, object any) error {
 	message, inProtobuf := object.(interface{ Unmarshal(data []byte) error })
 	switch {

@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// maxConns is enough for browsers, scrapers and probes, each of which keeps a few connections. It is far below the
-// number of files that a process may open.
+// maxConns is the maximum number of connections per server. It is enough for browsers, scrapers and probes, and far below
+// the process's limit on open files.
 const maxConns = 100
 
-// Limit bounds the number of connections of a server. It is called before the server serves.
+// Limit limits the number of connections to a server. Call it before the server starts.
 //
-// A new connection is always accepted, so that a probe gets through while others hold idle connections. At the limit,
-// the connection that has been idle longest is closed for it, or if none is idle, the one that has been served longest.
-// HTTP clients reconnect after an idle connection was closed.
+// A new connection is always accepted, so that a probe gets through even while other clients hold idle connections. At the
+// limit, the server closes the connection that has been idle longest. HTTP clients reconnect in that case. If no
+// connection is idle, the server closes the connection with the oldest running request.
 func Limit(s *http.Server) {
 	l := &limiter{conns: make(map[net.Conn]transition)}
 	s.ConnState = l.changed
@@ -27,23 +27,25 @@ type limiter struct {
 	conns   map[net.Conn]transition
 }
 
-// transition is the last one of a connection's state.
+// transition records the most recent state change of a connection.
 type transition struct {
-	at     uint64 // its number
+	at     uint64 // sequence number of the change
 	active bool   // a request is being served
 }
 
-// changed is called for a new connection before the next one is accepted.
+// changed is the server's ConnState hook. The server calls the hook for a new connection before it accepts the next connection.
 func (l *limiter) changed(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if _, known := l.conns[c]; !known && state != http.StateNew {
-		return // it was closed here
+		return // the limiter has already closed this connection
 	}
 	if state == http.StateClosed || state == http.StateHijacked {
 		delete(l.conns, c)
 		return
 	}
+
 	if state == http.StateNew && len(l.conns) >= maxConns {
 		l.closeOne()
 	}
@@ -59,6 +61,7 @@ func (l *limiter) closeOne() {
 			victim, oldest = c, last
 		}
 	}
+
 	delete(l.conns, victim)
 	if c, ok := victim.(*tls.Conn); ok {
 		victim = c.NetConn() // Close of a tls.Conn may wait for the client

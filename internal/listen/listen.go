@@ -1,5 +1,5 @@
-// Package listen serves the health and the metrics of a process, over TLS or on a socket that only its owner can
-// connect to.
+// Package listen serves the health endpoints and metrics of a process, over TLS or on a Unix socket that only the owner
+// can connect to.
 package listen
 
 import (
@@ -19,19 +19,21 @@ import (
 // UnixScheme distinguishes the path of a socket from an address host:port.
 const UnixScheme = "unix://"
 
-// Open opens a TLS listener at HOST:PORT, or a socket at unix:///PATH that only its owner can use. config returns the
-// certificates for each connection, so that rotated ones are in use at once.
+// Open opens a TLS listener at HOST:PORT, or a Unix socket at unix:///PATH that only the owner can use. The TLS
+// configuration callback runs for each connection, so that rotated certificates take effect immediately.
 func Open(address string, config func() (*tls.Config, error)) (net.Listener, error) {
 	if path, ok := strings.CutPrefix(address, UnixScheme); ok {
 		return Unix(path)
 	}
+
 	l, err := net.Listen("tcp", address)
-	if op, ok := errors.AsType[*net.OpError](err); ok { // its text repeats the address
+	if op, ok := errors.AsType[*net.OpError](err); ok { // the message of an OpError would repeat the address
 		err = op.Err
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	return tls.NewListener(l, &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -44,12 +46,12 @@ func Open(address string, config func() (*tls.Config, error)) (net.Listener, err
 	}), nil
 }
 
-// maxPath is the longest path of a Unix socket that all systems support, in bytes: the address
-// has 104 on the BSDs and 108 on Linux, including a zero at the end.
+// maxPath is the length in bytes of the longest Unix socket path that all systems support. The limit is 104 bytes on the
+// BSDs and 108 on Linux, including the terminating zero.
 const maxPath = 103
 
-// A socket is opened with the name first, in a temporary directory beside its path. os.MkdirTemp
-// appends at most ten digits to the prefix.
+// A socket is first created in a temporary directory next to its final path. These constants describe the temporary path.
+// os.MkdirTemp appends at most ten digits to the prefix.
 const (
 	prefix = ".etcdha-"
 	first  = "s"
@@ -66,10 +68,11 @@ func CheckPath(path string) error {
 	return nil
 }
 
-// Unix opens a socket that no other user can connect to. Until its mode is set, the
-// socket is in a private directory. Unix replaces a socket that a dead process has left
-// behind. It returns a [fail.ErrUsage] if the path is another kind of file, or a socket
-// in use. Close removes the socket.
+// Unix opens a Unix socket that no other user can connect to. The socket stays in a private directory until its
+// permissions are set. Closing the listener removes the socket.
+//
+// A stale socket from a dead process is replaced. If the path is a socket in use or another kind of file, the error is a
+// [fail.ErrUsage].
 func Unix(path string) (net.Listener, error) {
 	if err := CheckPath(path); err != nil {
 		return nil, err
@@ -77,16 +80,19 @@ func Unix(path string) (net.Listener, error) {
 	if err := free(path); err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp(filepath.Dir(path), prefix)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // it is empty by then
+	defer func() { _ = os.RemoveAll(dir) }() // the directory is empty by then
+
 	opened := filepath.Join(dir, first)
 	l, err := net.Listen("unix", opened)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &socket{Listener: l, path: path}
 	if err = os.Chmod(opened, 0o600); err == nil {
 		s.is, err = os.Lstat(opened)
@@ -100,7 +106,8 @@ func Unix(path string) (net.Listener, error) {
 	return s, nil
 }
 
-// socket is a listener that removes its file. Package net knows only the temporary path.
+// socket is a listener that removes its socket file on Close. Package net cannot remove the file, because it knows only
+// the temporary path.
 type socket struct {
 	net.Listener
 	path string
@@ -115,7 +122,7 @@ func (s *socket) Close() error {
 	return s.Listener.Close()
 }
 
-// free returns an error unless the path is unused, or a socket that nobody listens to.
+// free returns an error unless the path does not exist or is a stale socket.
 func free(path string) error {
 	info, err := os.Lstat(path)
 	switch {
@@ -126,11 +133,12 @@ func free(path string) error {
 	case info.Mode().Type() != fs.ModeSocket:
 		return fail.WithHint(fail.Usagef("%s exists and is not a socket", path), "choose another path, or move the file")
 	}
+
 	c, err := net.Dial("unix", path)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
-		return nil // its process was killed, or has ended meanwhile
-	case err != nil: // a backlog that is full, a socket of somebody else
+		return nil // the process that created the socket is gone
+	case err != nil: // for example, the backlog is full or another user owns the socket
 		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("existing socket: %w", err)),
 			"stop the process that uses it, or choose another path")
 	}

@@ -13,23 +13,25 @@ import (
 )
 
 const (
-	// headerTimeout also limits the TLS handshake.
+	// headerTimeout limits both reading the request header and the TLS handshake.
 	headerTimeout = 10 * time.Second
 	readTimeout   = 30 * time.Second
 	// writeTimeout is enough for the metrics of many hundred clusters over a slow connection.
 	writeTimeout = time.Minute
 	idleTimeout  = 2 * time.Minute
-	// maxHeader is enough for a token and the headers of a browser.
+	// maxHeader limits the request header in bytes. It is enough for a token and the headers of a browser.
 	maxHeader = 16 << 10
-	// shutdownTimeout is how long current requests may take after the end.
+	// shutdownTimeout is how long running requests may continue after the shutdown has started.
 	shutdownTimeout = 5 * time.Second
 )
 
-// Health is what probes and Prometheus ask a process.
+// Health provides the health checks and metrics of a process, for probes and Prometheus.
 type Health struct {
-	// Alive returns an error if the process hangs, and Ready unless it can do its work. The texts are public.
+	// Alive returns an error if the process hangs. Ready returns an error if the process cannot do its work. The returned
+	// texts and errors are served without authentication.
 	Alive, Ready func() (string, error)
-	Metrics      http.Handler
+
+	Metrics http.Handler
 }
 
 // Routes returns a handler for /healthz, /readyz and /metrics.
@@ -41,7 +43,7 @@ func (h Health) Routes() *http.ServeMux {
 	return mux
 }
 
-// answer serves the text or the error of check.
+// answer returns a handler that runs a health check and responds with the resulting text or error.
 func answer(check func() (string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		text, err := check()
@@ -54,7 +56,8 @@ func answer(check func() (string, error)) http.Handler {
 	})
 }
 
-// Serve serves at l until ctx ends, and then returns nil. It closes l, and lets current requests finish.
+// Serve serves HTTP on a listener until the context ends. It then closes the listener, lets running requests finish, and
+// returns nil.
 func Serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.Logger) error {
 	server := &http.Server{
 		Handler:           hardened(contained(log, handler)),
@@ -63,10 +66,12 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		// Mostly handshakes that failed because the client does not trust the certificate. The client reports them.
+		// Most server errors are failed handshakes with clients that do not trust the certificate. Those clients report
+		// the error themselves, so the debug level is enough.
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	Limit(server)
+
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)
@@ -76,6 +81,7 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 			_ = server.Close() // interrupts clients that are too slow
 		}
 	})
+
 	err := server.Serve(l)
 	if stop() {
 		return fmt.Errorf("serve at %s: %w", l.Addr(), errors.Join(err, server.Close()))
@@ -84,7 +90,8 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 	return nil
 }
 
-// contained logs a panic and closes the connection, so that the client notices an incomplete answer.
+// contained wraps a handler to log its panics. After a panic, the connection is closed, so that the client notices the
+// incomplete response.
 func contained(log *slog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := func() (err error) {
@@ -98,7 +105,8 @@ func contained(log *slog.Logger, next http.Handler) http.Handler {
 	})
 }
 
-// policy allows a page to use only the files of this server. The filter of the page is a form.
+// policy is the Content-Security-Policy. It allows a page to load only files from this server. Forms are allowed, because
+// the status page uses a form for its filter.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
@@ -112,11 +120,13 @@ func hardened(next http.Handler) http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			h.Set("Allow", "GET, HEAD")
 			http.Error(w, "only GET and HEAD", http.StatusMethodNotAllowed)
 			return
 		}
+
 		next.ServeHTTP(w, r)
 	})
 }

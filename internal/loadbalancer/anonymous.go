@@ -11,18 +11,18 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// Anonymous is whether apiservers tell clients without credentials that they are ready. If they refuse, a health check
-// needs a client certificate: without one, a load balancer would leave out every apiserver.
+// Anonymous says whether apiservers report their readiness to clients without credentials. If they refuse, the load
+// balancer's health check needs a client certificate, or it would mark every apiserver as down.
 type Anonymous string
 
-// Answers of apiservers.
+// Results of [AskAnonymously].
 const (
 	Unknown Anonymous = "" // no apiserver answered
 	Allowed Anonymous = "allowed"
-	Refused Anonymous = "refused" // by at least one
+	Refused Anonymous = "refused" // at least one apiserver refused
 )
 
-// AskAnonymously asks apiservers whether they are ready, without credentials.
+// AskAnonymously checks whether apiservers answer /readyz for a client without credentials.
 func AskAnonymously(ctx context.Context, servers []Server) Anonymous {
 	answers := make([]Anonymous, len(servers))
 	var all fail.Group
@@ -30,6 +30,7 @@ func AskAnonymously(ctx context.Context, servers []Server) Anonymous {
 		all.Go(func() { answers[i] = s.askAnonymously(ctx) })
 	}
 	all.Wait()
+
 	for _, answer := range []Anonymous{Refused, Allowed} {
 		if slices.Contains(answers, answer) {
 			return answer
@@ -38,24 +39,26 @@ func AskAnonymously(ctx context.Context, servers []Server) Anonymous {
 	return Unknown
 }
 
-// askAnonymously asks an apiserver whether it is ready. For some seconds after its start, until it has read the rules of
-// RBAC, it answers everybody with 403. So it is asked again after a 403.
+// askAnonymously checks whether one apiserver answers /readyz without credentials. It retries after status 403, because a
+// starting apiserver returns 403 for a few seconds, until it has loaded the RBAC rules.
 func (s Server) askAnonymously(ctx context.Context) Anonymous {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	answer := Unknown
 	for {
 		status, err := s.readyz(ctx)
 		switch {
 		case err != nil:
 			return answer
-		case status == http.StatusOK, status == http.StatusInternalServerError: // 500: it is not ready, and says so
+		case status == http.StatusOK, status == http.StatusInternalServerError: // 500 means "not ready", which is a valid answer
 			return Allowed
 		case status == http.StatusUnauthorized:
 			return Refused
 		case status != http.StatusForbidden:
 			return Unknown
 		}
+
 		answer = Refused
 		if timer.Sleep(ctx, time.Second) != nil {
 			return answer

@@ -1,7 +1,7 @@
-// Package loadbalancer writes the configuration of a load balancer for kube-apiservers, and finds out from outside which
-// apiservers answer behind one.
+// Package loadbalancer renders load balancer configurations for kube-apiservers. It also probes a load balancer to find
+// out which apiservers respond behind it.
 //
-// A load balancer passes the bytes on and does not end TLS, because apiservers know many clients by their certificates.
+// The load balancer must pass TCP through without terminating TLS, because apiservers identify many clients by their certificates.
 package loadbalancer
 
 import (
@@ -18,26 +18,29 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Programs for which there is a configuration.
+// Load balancer programs that [Front.Render] supports.
 const (
 	HAProxy = "haproxy"
 	NGINX   = "nginx"
 )
 
-// Port is the port of an apiserver, unless it has another one.
+// Port is the default port of an apiserver.
 const Port = 6443
 
-// Server is an apiserver. It has an IP address, since the API must not depend on DNS.
+// Server is an apiserver behind the load balancer. It is specified by IP address, because the API must not depend on DNS.
 type Server struct {
-	Name    string // in logs and statistics; "" is its address
+	Name    string // shown in logs and statistics; defaults to the address
 	Address netip.AddrPort
 }
 
 // Front is a load balancer in front of apiservers.
 type Front struct {
-	Listen    netip.AddrPort // [::] is all addresses, also those of IPv4; without an IP address: [::] or 0.0.0.0, as the servers have
+	// Listen is the address to listen on. [::] means all IPv6 and IPv4 addresses. If only the port is set, the address is
+	// [::] when all servers use IPv6, and 0.0.0.0 otherwise.
+	Listen netip.AddrPort
+
 	Servers   []Server
-	Anonymous Anonymous // the health check has to know it
+	Anonymous Anonymous // decides whether the health check needs a client certificate
 }
 
 // ParseListen reads the address on which a load balancer listens: IP, IP:PORT or :PORT. Without a port, it is [Port].
@@ -46,6 +49,7 @@ func ParseListen(s string) (netip.AddrPort, error) {
 	if !anywhere || strings.HasPrefix(port, ":") { // IPv6
 		return parseAddress(s)
 	}
+
 	address, err := parseAddress("0.0.0.0:" + port)
 	if err != nil {
 		return netip.AddrPort{}, invalidAddress(s)
@@ -62,7 +66,8 @@ func ParseServer(s string) (netip.AddrPort, error) {
 	return address, err
 }
 
-// parseAddress refuses zones, which may contain any text: it would become a part of the configuration.
+// parseAddress parses IP or IP:PORT. It rejects IPv6 zones, because a zone can contain arbitrary text that would end up in
+// the configuration file.
 func parseAddress(s string) (netip.AddrPort, error) {
 	if ip, err := netip.ParseAddr(s); err == nil && ip.Zone() == "" {
 		return netip.AddrPortFrom(ip, Port), nil
@@ -81,24 +86,27 @@ var files embed.FS
 
 var templates = template.Must(template.ParseFS(files, "templates/*"))
 
-// Render returns the configuration file of a program.
+// Render returns the configuration file for a load balancer program, [HAProxy] or [NGINX].
 func (f Front) Render(program string) ([]byte, error) {
 	if len(f.Servers) == 0 {
 		return nil, fail.Usagef("a load balancer needs at least one apiserver")
 	}
+
 	if !f.Listen.Addr().IsValid() {
 		f.Listen = netip.AddrPortFrom(anyAddress(f.Servers), f.Listen.Port())
 	}
 	if slices.ContainsFunc(f.Servers, func(s Server) bool { return s.Address == f.Listen }) {
 		return nil, fail.Usagef("%s is the address of an apiserver: the load balancer needs its own address", f.Listen)
 	}
+
 	f.Servers = named(f.Servers)
 	var file bytes.Buffer
 	err := templates.ExecuteTemplate(&file, program, f)
 	return file.Bytes(), err
 }
 
-// anyAddress returns 0.0.0.0, or [::] if all servers have IPv6 addresses: their clients may have no others.
+// anyAddress returns the wildcard address to listen on. The default is 0.0.0.0. If all servers use IPv6, the result is
+// [::], because their clients may have only IPv6 too.
 func anyAddress(servers []Server) netip.Addr {
 	if slices.ContainsFunc(servers, func(s Server) bool { return s.Address.Addr().Is4() }) {
 		return netip.IPv4Unspecified()
@@ -112,12 +120,14 @@ func (f Front) BothFamilies() bool { return f.Listen.Addr() == netip.IPv6Unspeci
 // plain matches the names that need no quotes in a configuration.
 var plain = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
 
-// named returns the servers in order, each with a name of its own.
+// named returns a sorted copy of the servers in which every name is unique. A server whose name is empty, repeated or in
+// need of quotes is named after its address.
 func named(servers []Server) []Server {
 	servers = slices.Clone(servers)
 	slices.SortFunc(servers, func(a, b Server) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Address.Compare(b.Address))
 	})
+
 	used := make(map[string]bool)
 	for i := range servers {
 		s := &servers[i]

@@ -15,32 +15,34 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// View is what clients find behind an address.
+// View is the result of probing a load balancer address with several connections.
 type View struct {
-	Connections int       // that were tried
-	Backends    []Backend // that answered, in the order of their names
-	Unanswered  int       // connections that reached none
-	Err         error     // why the last one of them did not
+	Connections int       // number of connections attempted
+	Backends    []Backend // apiservers that responded, sorted by name
+	Unanswered  int       // number of connections that reached no apiserver
+	Err         error     // error of the last connection that reached no apiserver
 }
 
-// Backend is an apiserver behind an address. Only its certificate tells it from others: apiservers that share one look
-// like one backend, and so does a load balancer that ends TLS.
+// Backend is an apiserver behind a load balancer. Backends are distinguished only by their certificates. Apiservers that
+// share a certificate therefore appear as one backend. A load balancer that terminates TLS also appears as one backend.
 type Backend struct {
-	Names       []string // from its certificate; they tell it from the others
+	Names       []string // names in the certificate that distinguish this backend from the others
 	Cert        *x509.Certificate
-	Connections int   // that it answered
-	NotReady    int   // of them, while it was not ready
-	Err         error // why it was not ready, or [anonymous.ErrSilent]
+	Connections int   // number of connections that reached this backend
+	NotReady    int   // number of connections on which the backend was not ready
+	Err         error // why the backend was not ready, or [anonymous.ErrSilent]
 }
 
-// limit is the time for all connections, and then again for all requests. An apiserver without etcd needs 4 s to say so.
+// limit is the timeout for opening all connections, and then again for sending all requests. An apiserver that cannot
+// reach etcd takes 4 s to report that it is not ready.
 const limit = 10 * time.Second
 
-// Look asks for /readyz on several connections to an address. All are open at the same time, so that a load balancer
-// that prefers the least busy server shows the others too.
+// Look requests /readyz over several connections to an address. All connections are open at the same time, so that a load
+// balancer that prefers the least busy server spreads them over all apiservers.
 func Look(ctx context.Context, address string, connections int) *View {
 	host, _, _ := net.SplitHostPort(address) // Dial reports the error
 	answers := make([]answer, connections)
+
 	each := func(do func(context.Context, *answer)) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
@@ -50,6 +52,7 @@ func Look(ctx context.Context, address string, connections int) *View {
 		}
 		all.Wait()
 	}
+
 	each(func(ctx context.Context, a *answer) { a.conn, a.cert, a.err = anonymous.Dial(ctx, address, host) })
 	each(func(ctx context.Context, a *answer) {
 		if a.err == nil {
@@ -59,10 +62,10 @@ func Look(ctx context.Context, address string, connections int) *View {
 	return newView(host, answers)
 }
 
-// answer is what one connection reached.
+// answer is the result of probing over one connection.
 type answer struct {
 	conn net.Conn
-	cert *x509.Certificate // nil if nobody answered
+	cert *x509.Certificate // nil if no server responded
 	err  error
 }
 
@@ -74,6 +77,7 @@ func newView(host string, answers []answer) *View {
 			v.Err = a.err
 			continue
 		}
+
 		i := slices.IndexFunc(v.Backends, func(b Backend) bool { return b.Cert.Equal(a.cert) })
 		if i < 0 {
 			i = len(v.Backends)
@@ -81,6 +85,7 @@ func newView(host string, answers []answer) *View {
 		}
 		v.Backends[i].add(a.err)
 	}
+
 	for i := range v.Backends {
 		v.Backends[i].Names = v.names(i, host)
 	}
@@ -98,8 +103,9 @@ func (b *Backend) add(err error) {
 	}
 }
 
-// names returns the host names of a backend that no other one has, or else such addresses. host is that of the load
-// balancer.
+// names returns the DNS names that appear only in the certificate of backend i. If there are none, it returns the IP
+// addresses that are unique to that certificate, or else a fingerprint. The load balancer's own host name is never
+// returned.
 func (v *View) names(i int, host string) []string {
 	common := []string{host, "localhost", "kubernetes"}
 	for j, other := range v.Backends {
@@ -107,6 +113,7 @@ func (v *View) names(i int, host string) []string {
 			common = slices.Concat(common, other.Cert.DNSNames, addressesIn(other.Cert))
 		}
 	}
+
 	cert := v.Backends[i].Cert
 	for _, names := range [][]string{cert.DNSNames, addressesIn(cert)} {
 		own := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
@@ -116,6 +123,7 @@ func (v *View) names(i int, host string) []string {
 			return own
 		}
 	}
+
 	sum := sha256.Sum256(cert.Raw)
 	return []string{fmt.Sprintf("certificate %x", sum[:6])}
 }

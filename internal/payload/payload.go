@@ -1,6 +1,7 @@
-// Package payload makes the JSON body for a webhook from a template of package text/template.
+// Package payload renders the JSON body of a webhook request from a text/template template.
 //
-// Errors and names come from outside. A template has to pass each text through the function json, or it is refused.
+// Error messages and names are untrusted input. A template must pass each string through the template function "json", or
+// [Check] rejects the template.
 package payload
 
 import (
@@ -15,25 +16,26 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Data is what a template can use. docs/daemon-config.md describes the fields.
+// Data holds the fields that a template can use. docs/daemon-config.md describes them.
 type Data struct {
 	Kind, Instance, Cluster, Job, Subject string
 	Text, Error, Hint                     string
 	Time, Since, Until                    time.Time
 }
 
-// builtIn has the templates for services, by their names. Each names the source of its format.
+// builtIn contains the built-in templates, one file per service. Each template cites the documentation of its format.
 //
 //go:embed *.tmpl
 var builtIn embed.FS
 
-// Names has the built-in templates, in the order in which messages list them. Each has a file NAME.tmpl.
+// Names lists the built-in templates, in the order in which messages show them. Each template is in a file NAME.tmpl.
 var Names = []string{"slack", "teams", "alertmanager"}
 
 // Choices lists [Names] for a message, as in "a, b or c".
 func Choices() string { return text.Or(Names) }
 
-// slackEscapes are all that Slack decodes. They keep a text from mentioning people and from hiding the target of a link.
+// slackEscapes escapes the only three characters that Slack decodes. Escaping prevents a text from mentioning people or
+// hiding the target of a link.
 var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
 var functions = template.FuncMap{
@@ -46,7 +48,7 @@ var functions = template.FuncMap{
 
 var errNotJSON = errors.New("the result is not valid JSON")
 
-// Render returns the body for an event. text is a template, or the name of a built-in one.
+// Render returns the webhook body for an event. The first argument is either a template or the name of a built-in template.
 func Render(text string, d Data) ([]byte, error) {
 	if named, err := builtIn.ReadFile(text + ".tmpl"); err == nil {
 		text = string(named)
@@ -55,6 +57,7 @@ func Render(text string, d Data) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var body bytes.Buffer
 	if err := t.Execute(&body, d); err != nil {
 		return nil, err
@@ -65,10 +68,12 @@ func Render(text string, d Data) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// Check returns an error unless a template gives JSON for each kind of event, with texts that need escaping.
+// Check returns an error unless a template produces valid JSON for each kind of event. The sample events contain
+// characters that need escaping.
 func Check(text string) error {
 	const odd = "a \"text\"\n\\"
 	at := time.Unix(1, 0).UTC()
+
 	for _, kind := range []string{"failure", "recovery", "emergency", "notice"} {
 		bare := Data{Kind: kind, Instance: odd, Cluster: "production", Subject: "member", Text: odd, Time: at, Since: at, Until: at}
 		full := bare

@@ -1,5 +1,4 @@
-// Package progress copies bytes with a context: a reader or writer fails once its context is done, and reports how far
-// it has come.
+// Package progress wraps readers and writers so that they report their progress and fail once a context is done.
 package progress
 
 import (
@@ -7,15 +6,15 @@ import (
 	"io"
 )
 
-// Report is called with the number of bytes so far, and the total.
+// Report is a callback that receives the number of bytes transferred so far and the total number of bytes.
 type Report = func(done, total int64)
 
-// Reader returns a reader of r. report may be nil.
+// Reader wraps a reader so that it reports progress and fails once the context is done. The callback may be nil.
 func Reader(ctx context.Context, r io.Reader, total int64, report Report) io.Reader {
 	return &counted{ctx: ctx, next: r.Read, total: total, report: report}
 }
 
-// Writer returns a writer to w. report may be nil.
+// Writer wraps a writer so that it reports progress and fails once the context is done. The callback may be nil.
 func Writer(ctx context.Context, w io.Writer, total int64, report Report) io.Writer {
 	return &counted{ctx: ctx, next: w.Write, total: total, report: report}
 }
@@ -34,6 +33,7 @@ func (c *counted) pass(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}
+
 	n, err := c.next(p)
 	c.done += int64(n)
 	if c.report != nil {

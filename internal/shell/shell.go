@@ -7,8 +7,10 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Block returns commands as indented lines, joined with &&, so that a failure keeps the later commands from running.
-// set -e would end the user's shell, and a subshell would lose the variables. A command must not end with a comment or a here-document.
+// Block formats commands as indented lines joined with &&, so that a failure stops the later commands. A command must not
+// end with a comment or a here-document.
+//
+// Block avoids set -e, which would exit the user's shell. It also avoids a subshell, which would lose the variables.
 func Block(commands ...string) string {
 	const indent = "    "
 	var block strings.Builder

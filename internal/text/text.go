@@ -17,12 +17,11 @@ import (
 // characters of every script stay as they are.
 func Line(s string) string { return escape(s, "") }
 
-// Lines is [Line] for text of several lines, which may be indented by tabs.
+// Lines is like [Line], but keeps line breaks and tabs.
 func Lines(s string) string { return escape(s, "\n\t") }
 
-// Error returns the message of err as [Line] does, but with a line for each error
-// of [errors.Join]. Line breaks before two spaces stay, too: an indented line is
-// not taken for another message.
+// Error escapes an error message like [Line], but puts each error of an [errors.Join] on its own line. It also keeps line
+// breaks that are followed by two spaces, because an indented line cannot be mistaken for a new message.
 func Error(err error) string {
 	var b strings.Builder
 	rest := err.Error()
@@ -31,6 +30,7 @@ func Error(err error) string {
 		if !found {
 			break
 		}
+
 		if before == "\n" {
 			b.WriteString(before)
 		} else {
@@ -43,7 +43,7 @@ func Error(err error) string {
 }
 
 func unwrap(err error) []error {
-	switch err := err.(type) { //nolint:errorlint // each layer by itself
+	switch err := err.(type) { //nolint:errorlint // unwraps exactly one layer
 	case interface{ Unwrap() error }:
 		if inner := err.Unwrap(); inner != nil {
 			return []error{inner}
@@ -63,7 +63,7 @@ func indented(s string) string {
 	return strings.Join(lines, separator)
 }
 
-// escape escapes what cannot be printed, except the characters of keep.
+// escape escapes all unprintable characters, except for the characters in the keep argument.
 func escape(s, keep string) string {
 	var b strings.Builder
 	for len(s) > 0 {
@@ -81,17 +81,18 @@ func escape(s, keep string) string {
 	return b.String()
 }
 
-// Width returns how many columns of a terminal s takes.
+// Width returns the number of terminal columns that a string occupies.
 func Width(s string) int { return runewidth.StringWidth(s) }
 
-// Fit returns s as [Line] does, and shortens it in the middle to a number of columns: names of hosts often differ only at
-// their beginning, and generated ones only at their end.
+// Fit escapes a string like [Line] and shortens it to the given number of columns. It cuts out the middle, because host
+// names often differ only at the start, and generated names only at the end.
 func Fit(s string, columns int) string {
 	const gap = "..."
 	s = Line(s)
 	if Width(s) <= columns {
 		return s
 	}
+
 	left := max(columns-len(gap), 2)
 	runes := []rune(s)
 	end := len(runes)

@@ -23,7 +23,7 @@ func ParseCertificates(data []byte) (all []*x509.Certificate, firstErr error) {
 	return all, firstErr
 }
 
-// Certificates is [ParseCertificates] for a caller that ignores malformed certificates.
+// Certificates is like [ParseCertificates], but ignores malformed certificates.
 func Certificates(data []byte) []*x509.Certificate {
 	all, _ := ParseCertificates(data)
 	return all

@@ -19,16 +19,16 @@ import (
 // Kinds of PEM blocks.
 const (
 	Certificate = "CERTIFICATE"
-	PrivateKey  = "PRIVATE KEY" // also with the name of an algorithm before it
+	PrivateKey  = "PRIVATE KEY" // also matches types with an algorithm, such as "RSA PRIVATE KEY"
 	PublicKey   = "PUBLIC KEY"
 
 	protectedKey = "ENCRYPTED PRIVATE KEY"
-	keyStore     = "PKCS12" // has no PEM form
+	keyStore     = "PKCS12" // not a real PEM type; marks a PKCS #12 file
 )
 
 var names = map[string]string{Certificate: "certificate", PrivateKey: "private key", PublicKey: "public key"}
 
-// PEM returns the blocks of one kind in a file; see [FindPEM].
+// PEM reads a file and returns its PEM blocks of the given kind; see [FindPEM].
 func PEM(name, kind string) ([]byte, error) {
 	data, err := Read(name)
 	if err != nil {
@@ -37,29 +37,31 @@ func PEM(name, kind string) ([]byte, error) {
 	return FindPEM(name, data, kind)
 }
 
-// FindPEM returns the blocks of one kind in the content of a file. That can be PEM, DER, or either one in base64, as in a Secret or a
-// kubeconfig. An error names the form of the file and the one that is needed, and nothing of the content.
+// FindPEM returns the PEM blocks of the given kind in the content of a file. The content may be PEM or DER, and may be
+// base64-encoded as in a Secret or a kubeconfig. Errors name the expected and actual formats, but never quote the content.
 func FindPEM(name string, data []byte, kind string) ([]byte, error) {
 	var found bytes.Buffer
 	var others []string
 	for _, b := range blocks(data) {
 		own := b.Type == kind || kind == PrivateKey && strings.HasSuffix(b.Type, " "+kind)
 		if own && b.Type != protectedKey && b.Headers["DEK-Info"] == "" {
-			_ = pem.Encode(&found, b) // its headers are valid, because they were decoded
+			_ = pem.Encode(&found, b) // cannot fail, because the headers came from pem.Decode
 			continue
 		}
+
 		if b.Headers["DEK-Info"] != "" {
 			b.Type = protectedKey
 		}
 		others = append(others, b.Type)
 	}
+
 	if found.Len() > 0 {
 		return found.Bytes(), nil
 	}
 	return nil, fail.As(fail.ErrUsage, notFound(name, kind, others, len(bytes.TrimSpace(data)) == 0))
 }
 
-// notFound returns the error for a file without blocks of a kind.
+// notFound builds the error for a file that has no block of the required kind.
 func notFound(name, kind string, others []string, empty bool) error {
 	switch {
 	case empty:
@@ -81,7 +83,7 @@ var (
 	spaces = regexp.MustCompile(`\s+`)
 )
 
-// blocks returns what a file has, whatever its form.
+// blocks parses the content of a file into PEM blocks. The content may be PEM, DER, or either of them in base64.
 func blocks(data []byte) []*pem.Block {
 	readable := string(Decode(data))
 	if !border.MatchString(readable) {
@@ -90,16 +92,18 @@ func blocks(data []byte) []*pem.Block {
 		}
 		return inDER(data)
 	}
-	// Line breaks get lost, or become \n, when a file is pasted into a variable, and lines of YAML are indented.
+
+	// Repair pasted PEM. In a variable, line breaks may be lost or become a literal \n. In YAML, the lines are indented.
 	readable = border.ReplaceAllString(strings.ReplaceAll(readable, `\n`, "\n"), "\n$0\n")
 	var clean []byte
 	begins := false
 	for line := range strings.Lines(readable) {
-		if line = strings.TrimSpace(line); line != "" || !begins { // an empty line ends the headers
+		if line = strings.TrimSpace(line); line != "" || !begins { // drop empty lines after BEGIN, which would end the PEM headers
 			clean = append(append(clean, line...), '\n')
 			begins = border.MatchString(line)
 		}
 	}
+
 	var found []*pem.Block
 	for b, rest := pem.Decode(clean); b != nil; b, rest = pem.Decode(rest) {
 		found = append(found, b)
@@ -107,7 +111,7 @@ func blocks(data []byte) []*pem.Block {
 	return found
 }
 
-// inDER returns what is encoded in DER, as one block.
+// inDER converts DER data to PEM blocks. It returns nil if it does not recognise the data.
 func inDER(data []byte) []*pem.Block {
 	if certs, err := x509.ParseCertificates(data); err == nil && len(certs) > 0 {
 		var found []*pem.Block
@@ -116,21 +120,25 @@ func inDER(data []byte) []*pem.Block {
 		}
 		return found
 	}
+
 	_, pkcs8 := x509.ParsePKCS8PrivateKey(data)
 	_, pkcs1 := x509.ParsePKCS1PrivateKey(data)
 	_, sec1 := x509.ParseECPrivateKey(data)
 	_, public := x509.ParsePKIXPublicKey(data)
+
 	var protected struct {
 		Algorithm pkix.AlgorithmIdentifier
 		Data      []byte
 	}
 	_, encrypted := asn1.Unmarshal(data, &protected)
-	var store struct { // RFC 7292; its version is always 3
+
+	var store struct { // PKCS #12 (RFC 7292); the version is always 3
 		Version int
 		Rest    asn1.RawValue
 		MAC     asn1.RawValue `asn1:"optional"`
 	}
 	_, pkcs12 := asn1.Unmarshal(data, &store)
+
 	for _, form := range []struct {
 		kind string
 		err  error

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// MaxSize limits a file that is read whole, in bytes. No configuration or key is that large, but a db given by mistake can be.
+// MaxSize is the maximum size in bytes of a file that is read into memory. Configuration and key files are much smaller.
+// The limit protects against a db file that is passed by mistake.
 const MaxSize = 16 << 20
 
 var errTooLarge = fail.WithHint(fmt.Errorf("larger than %d MiB, the limit for a text file", MaxSize>>20), "check the name of the file")
@@ -44,7 +45,8 @@ func ReadAll(name string, r io.Reader) ([]byte, error) {
 	return data, err
 }
 
-// CheckSize applies [MaxSize] to files that a library will read. It leaves other errors to that library.
+// CheckSize returns an error if a file is larger than [MaxSize]. Use it before a library reads the files. It ignores other
+// problems, which the library will report.
 func CheckSize(names ...string) error {
 	for _, name := range names {
 		if info, err := os.Stat(name); err == nil && info.Size() > MaxSize {

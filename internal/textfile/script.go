@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// IsScript reports whether the program at an absolute path of a host begins with "#!".
+// IsScript reports whether a program begins with "#!". The program is given as an absolute path in the host's file system.
 func IsScript(host fs.FS, program string) bool {
 	name := strings.TrimPrefix(path.Clean(program), "/")
 	info, err := fs.Stat(host, name)

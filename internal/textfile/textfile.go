@@ -1,4 +1,4 @@
-// Package textfile reads files that people have made, in the forms in which editors, shells and other tools save them.
+// Package textfile reads user-supplied files. It accepts the encodings and formats that editors, shells and other tools produce.
 package textfile
 
 import (
@@ -12,12 +12,12 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Decode returns a text as UTF-8 without a byte-order mark. Notepad saves one, and Windows PowerShell saves UTF-16. Lines that end in a
-// carriage return alone, as some exports have them, end in a line feed.
+// Decode converts text to UTF-8 without a byte-order mark. Notepad writes a byte-order mark, and Windows PowerShell writes
+// UTF-16. If the text has only carriage returns as line endings, as in some exports, Decode converts them to line feeds.
 func Decode(data []byte) []byte {
 	text, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), data)
 	if err != nil {
-		return data // the caller reports what is wrong with it
+		return data // the caller reports the invalid content
 	}
 	if !bytes.ContainsRune(text, '\n') {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
@@ -25,16 +25,17 @@ func Decode(data []byte) []byte {
 	return text
 }
 
-// FirstLine returns the first line of a text, which is all that counts in the file of a password or a token.
+// FirstLine returns the first line of a text. In a password or token file, only the first line counts.
 func FirstLine(data []byte) string {
 	line, _, _ := strings.Cut(string(Decode(data)), "\n")
 	return strings.TrimSuffix(line, "\r")
 }
 
-// TrimLineBreak removes the line break that ends a value from a Secret that was made with echo or from a file.
+// TrimLineBreak removes trailing line breaks. The value of a Secret often ends in a line break if it was created with echo
+// or from a file.
 func TrimLineBreak(value string) string { return strings.TrimRight(value, "\r\n") }
 
-// Characters that web pages and word processors put in the place of those that programs expect.
+// Characters that web pages and word processors substitute for ASCII spaces, dashes and quotes.
 var (
 	pastedSpaces = map[rune]string{'\u00a0': "a no-break space", '\u202f': "a no-break space", '\u200b': "an invisible space"}
 	pastedSigns  = map[rune]string{
@@ -43,11 +44,11 @@ var (
 	}
 )
 
-// Pasted names the first space, dash or quote that a text has from a web page, or returns "". It is for the explanation of an error: a valid
-// text may have them, too.
+// Pasted describes a typographic space, dash or quote in a text, or returns "" if there is none. Such characters often
+// come from a web page. Use Pasted only to explain an error, because valid text may contain them too.
 func Pasted(text string) string { return cmp.Or(PastedSpace(text), find(text, pastedSigns)) }
 
-// PastedSpace is [Pasted] for spaces alone. Comments often have the others.
+// PastedSpace is like [Pasted], but looks only for spaces. Typographic dashes and quotes are common in comments.
 func PastedSpace(text string) string { return find(text, pastedSpaces) }
 
 func find(text string, characters map[rune]string) string {

@@ -1,7 +1,7 @@
 //go:build !linux
 
-// Package tied starts child processes that end with this one, however it ends: a killed process cleans nothing up. They have no
-// terminal, on which they could wait for an answer.
+// Package tied starts child processes that end when this process ends, even if this process is killed and cannot clean up.
+// The children have no terminal, so they cannot block on a prompt.
 package tied
 
 import (
@@ -9,13 +9,14 @@ import (
 	"syscall"
 )
 
-// supervise runs its arguments and kills them when its standard input ends,
-// which it does when this process dies.
+// supervise is a shell script that runs its arguments as a command. The script kills the command when standard input
+// closes, which happens when this process dies.
 const supervise = `exec 3<&0; "$@" </dev/null 3<&- & child=$!
 (cat <&3 >/dev/null; kill -9 $child) & watch=$!
 wait $child; status=$?; kill $watch; exit $status`
 
-// Start starts cmd, and closes ended when it has ended. It runs under a shell that ends it with this process.
+// Start starts a command and returns a channel that is closed when the command has exited. The command runs under a shell
+// script that kills it when this process dies.
 func Start(cmd *exec.Cmd) (ended <-chan struct{}, err error) {
 	cmd.Args = append([]string{"sh", "-c", supervise, "sh", cmd.Path}, cmd.Args[1:]...)
 	path, err := exec.LookPath("sh")
@@ -24,15 +25,17 @@ func Start(cmd *exec.Cmd) (ended <-chan struct{}, err error) {
 	}
 	cmd.Path = path
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if _, err := cmd.StdinPipe(); err != nil { // kept open by cmd until Wait
+
+	if _, err := cmd.StdinPipe(); err != nil { // cmd keeps the pipe open until Wait returns
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	done := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // how it ended is in its log
+		_ = cmd.Wait() // the child's log shows why it exited
 		close(done)
 	}()
 	return done, nil

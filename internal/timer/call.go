@@ -12,16 +12,16 @@ import (
 // ErrAbandoned means that a call did not return in time. It may still run.
 var ErrAbandoned = errors.New("no answer in time")
 
-// Call is a call that may hang and cannot be interrupted, such as a read on a mount whose server is gone. Its callers can
-// only abandon it. It then remains until it returns.
+// Call is a background function call that may hang and cannot be interrupted, such as a read from an unreachable network
+// mount. Callers can only stop waiting. The goroutine keeps running until the function returns.
 type Call[T any] struct {
-	done  chan struct{} // closed when the rest is set
+	done  chan struct{} // closed when value and err are set
 	value T
 	err   error
 }
 
-// Start calls do in the background. A panic is returned as an error, as by [fail.Catch]. do must not change what its
-// caller uses, because the caller may have abandoned it.
+// Start runs a function in the background. A panic becomes an error, as with [fail.Catch]. The function must not modify
+// data that the caller uses, because the caller may stop waiting and continue.
 func Start[T any](do func() (T, error)) *Call[T] {
 	c := &Call[T]{done: make(chan struct{})}
 	go func() {
@@ -32,8 +32,9 @@ func Start[T any](do func() (T, error)) *Call[T] {
 	return c
 }
 
-// Wait returns the result of the call, or [ErrAbandoned] if late fires, or if the call has not returned within grace
-// after the end of ctx. late may be nil. Any number of callers may wait, and each can abandon the call.
+// Wait returns the result of the call. It returns [ErrAbandoned] if the late channel fires first, or if the context has
+// ended and the grace period has passed. The late channel may be nil. Several callers may wait for the same call
+// independently.
 func (c *Call[T]) Wait(ctx context.Context, grace time.Duration, late <-chan time.Time) (T, error) {
 	select {
 	case <-c.done:
@@ -46,7 +47,9 @@ func (c *Call[T]) Wait(ctx context.Context, grace time.Duration, late <-chan tim
 		case <-given.C:
 		}
 	}
-	select { // it may have returned at the same moment
+
+	// Prefer the result if the call returned at the same moment as the timeout.
+	select {
 	case <-c.done:
 		return c.value, c.err
 	default:
@@ -55,7 +58,8 @@ func (c *Call[T]) Wait(ctx context.Context, grace time.Duration, late <-chan tim
 	}
 }
 
-// Within calls do, and abandons the call when it has not returned within grace after the end of ctx. It logs a panic.
+// Within runs a function and waits for its result. After the context has ended and the grace period has passed, Within
+// returns [ErrAbandoned]. It logs a panic in the function.
 func Within[T any](ctx context.Context, log *slog.Logger, grace time.Duration, do func() (T, error)) (T, error) {
 	return Start(func() (value T, err error) {
 		defer fail.Recover(log, &err)

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Unusual is longer than etcd or kube-apiserver take to start on a healthy host.
+// Unusual is the duration after which a wait counts as unusually long. etcd and kube-apiserver start sooner on a healthy host.
 const Unusual = 30 * time.Second
 
-// Reason returns the text for a wait. A program that is starting answers with errors, so the last error follows only when the wait
-// has become unusually long.
+// Reason returns the progress message for a wait. It appends the last error only after an unusually long wait, because
+// errors are normal while a program is starting.
 func Reason(what string, lastError any, waited time.Duration) string {
 	if waited < Unusual {
 		return what

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d, or returns the error of ctx if that ends first.
+// Sleep waits for the given duration. If the context ends first, Sleep returns the context's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
