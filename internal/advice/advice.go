@@ -56,7 +56,8 @@ func (l Layout) Line(c Change) string {
 	words := []string{"etcdha member", c.Verb}
 	for _, name := range c.Names {
 		if name == NewHost && l == ByHand {
-			name, c.PeerURLs = "NEW", []string{AnyURL}
+			name = "NEW"
+			c.PeerURLs = []string{AnyURL}
 		}
 		words = append(words, text.Quote(name))
 	}

@@ -40,14 +40,16 @@ type File struct {
 // Create starts a file that Commit will place at path. The directory must exist.
 func Create(path string) (*File, error) {
 	dir := filepath.Dir(path)
-	if f, err := createUnnamed(dir); err == nil {
+	f, err := createUnnamed(dir)
+	if err == nil {
 		return &File{File: f, path: path}, nil
-	} else if !errors.Is(err, errors.ErrUnsupported) {
+	}
+	if !errors.Is(err, errors.ErrUnsupported) {
 		return nil, err
 	}
 
 	temp := tempName(path)
-	f, err := os.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, Mode)
+	f, err = os.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, Mode)
 	if err != nil {
 		return nil, err
 	}

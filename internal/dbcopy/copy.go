@@ -38,7 +38,8 @@ func Copy(ctx context.Context, dst io.Writer, src io.ReaderAt, off, end int64, r
 
 		var n int64
 		if buffer == nil {
-			if n = copyPiece(dst, src, off, min(pieceSize, end-off)); n == 0 {
+			n = copyPiece(dst, src, off, min(pieceSize, end-off))
+			if n == 0 {
 				buffer = make([]byte, bufferSize)
 			}
 		} else {
@@ -48,7 +49,8 @@ func Copy(ctx context.Context, dst io.Writer, src io.ReaderAt, off, end int64, r
 			}
 		}
 
-		if off += n; report != nil {
+		off += n
+		if report != nil {
 			report(off, end)
 		}
 	}

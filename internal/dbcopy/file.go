@@ -71,7 +71,8 @@ func (f *File) grow(n int64) {
 }
 
 func (f *File) hash(ctx context.Context, dbSize int64) error {
-	sum, buffer := sha256.New(), make([]byte, bufferSize)
+	sum := sha256.New()
+	buffer := make([]byte, bufferSize)
 	for off := int64(0); off < dbSize; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

@@ -52,7 +52,8 @@ func measure(dir string) (Disk, error) {
 		return Disk{}, err
 	}
 
-	free, used := int64(system.Bavail)*int64(system.Bsize), int64(system.Blocks-system.Bfree)*int64(system.Bsize)
+	free := int64(system.Bavail) * int64(system.Bsize)
+	used := int64(system.Blocks-system.Bfree) * int64(system.Bsize)
 	return Disk{Dir: dir, Free: free, Size: free + used, device: uint64(file.Dev), blocks: system.Blocks, kind: uint32(system.Type)}, nil
 }
 

@@ -137,12 +137,14 @@ func checkMore(ctx context.Context, dir string, written, need int64, hint string
 func (d Disk) isSmall(written, need int64) bool { return written+need <= (d.Free+written)/smallParts }
 
 func (d Disk) check(p Priority, need int64) error {
-	kept, purpose := int64(0), "for etcd"
+	var kept int64
+	purpose := "for etcd"
 	if p != Urgent {
 		kept = d.Reserve
 	}
 	if share := d.kubeletShare(p); d.HasKubelet && share > kept {
-		kept, purpose = share, "so that kubelet evicts no pods"
+		kept = share
+		purpose = "so that kubelet evicts no pods"
 	}
 	if d.Free-kept >= need {
 		return nil

@@ -76,7 +76,8 @@ func AddDataDir(dir string) {
 	search.Lock()
 	defer search.Unlock()
 	if dir != "" && !slices.Contains(search.dataDirs, dir) {
-		search.dataDirs, search.found = append(search.dataDirs, dir), nil
+		search.dataDirs = append(search.dataDirs, dir)
+		search.found = nil
 	}
 }
 

@@ -34,7 +34,8 @@ func (m *Meter) Allow(n int64) error {
 		step := max(n, meterStep)
 		err := m.check(m.written, step)
 		if errors.Is(err, ErrReserved) { // the file may need much less than a whole step
-			step, err = n, m.check(m.written, n)
+			step = n
+			err = m.check(m.written, n)
 		}
 		if errors.Is(err, ErrReserved) {
 			return err
@@ -42,7 +43,8 @@ func (m *Meter) Allow(n int64) error {
 		m.allowed = step
 	}
 
-	m.allowed, m.written = m.allowed-n, m.written+n
+	m.allowed -= n
+	m.written += n
 	return nil
 }
 

@@ -56,7 +56,8 @@ func (e *Endpoints) prefer(endpoint string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if i := slices.Index(e.all, endpoint); i > 0 {
-		e.all = slices.Insert(slices.Delete(e.all, i, i+1), 0, endpoint)
+		others := slices.Delete(e.all, i, i+1)
+		e.all = slices.Insert(others, 0, endpoint)
 	}
 }
 
@@ -64,8 +65,14 @@ func (e *Endpoints) prefer(endpoint string) {
 func (e *Endpoints) Add(endpoints []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	isKnown := func(endpoint string) bool { return slices.Contains(e.all, endpoint) }
-	e.all = append(slices.DeleteFunc(slices.Clone(endpoints), isKnown), e.all...)
+
+	var added []string
+	for _, endpoint := range endpoints {
+		if !slices.Contains(e.all, endpoint) {
+			added = append(added, endpoint)
+		}
+	}
+	e.all = append(added, e.all...)
 }
 
 // Retain keeps only the given endpoints and the endpoint that answered most recently.

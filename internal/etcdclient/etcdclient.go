@@ -118,7 +118,8 @@ func (c Config) load(endpoint string) (*clientv3.Config, error) {
 		Token:                c.Token,
 	}
 	if c.Token == "" {
-		cfg.Username, cfg.Password = c.User, c.Password
+		cfg.Username = c.User
+		cfg.Password = c.Password
 	}
 	return cfg, nil
 }
@@ -134,12 +135,15 @@ func (c Config) missing() error {
 		if f.name == "" {
 			continue
 		}
-		switch _, one := os.Stat(f.name); {
-		case one == nil:
-		case err == nil:
-			err = fmt.Errorf("read %s: %w", f.what, one)
-		default: // keep all errors on one line
-			err = fmt.Errorf("%w; read %s: %w", err, f.what, one)
+		_, statErr := os.Stat(f.name)
+		if statErr == nil {
+			continue
+		}
+
+		if err == nil {
+			err = fmt.Errorf("read %s: %w", f.what, statErr)
+		} else { // keep all errors on one line
+			err = fmt.Errorf("%w; read %s: %w", err, f.what, statErr)
 		}
 	}
 	return fail.As(fail.ErrUsage, err)
@@ -149,7 +153,8 @@ func (c Config) missing() error {
 // from the raft log. Login returns "" if authentication is disabled.
 func (c Config) Login(ctx context.Context, endpoint string) (token string, err error) {
 	anonymous := c
-	anonymous.User, anonymous.Password = "", ""
+	anonymous.User = ""
+	anonymous.Password = ""
 	client, err := anonymous.Dial(endpoint)
 	if err != nil {
 		return "", err
@@ -189,7 +194,8 @@ func Kubeadm(pki string) (c Config, ok bool) {
 		CACert:    filepath.Join(pki, "etcd", "ca.crt"),
 	}
 	for _, cert := range KubeadmCertificates(pki) {
-		c.Cert, c.Key = cert, strings.TrimSuffix(cert, ".crt")+".key"
+		c.Cert = cert
+		c.Key = strings.TrimSuffix(cert, ".crt") + ".key"
 		if readable(c.CACert) && readable(c.Cert) && readable(c.Key) {
 			return c, true
 		}

@@ -44,7 +44,8 @@ func Limit(storage string) string {
 // Older reports whether the first version has an earlier minor release than the second. It returns false if either version
 // is unknown.
 func Older(a, b string) bool {
-	first, second := minorOf(a), minorOf(b)
+	first := minorOf(a)
+	second := minorOf(b)
 	return first != nil && second != nil && first.LessThan(second)
 }
 

@@ -33,6 +33,14 @@ type transition struct {
 	active bool   // a request is being served
 }
 
+// closesBefore orders connections for closing. Idle connections come before active connections, and then older before newer.
+func (t transition) closesBefore(other transition) bool {
+	if t.active != other.active {
+		return other.active
+	}
+	return t.at < other.at
+}
+
 // changed is the server's ConnState hook. The server calls the hook for a new connection before it accepts the next connection.
 func (l *limiter) changed(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
@@ -57,8 +65,9 @@ func (l *limiter) closeOne() {
 	var victim net.Conn
 	var oldest transition
 	for c, last := range l.conns {
-		if victim == nil || oldest.active && !last.active || oldest.active == last.active && last.at < oldest.at {
-			victim, oldest = c, last
+		if victim == nil || last.closesBefore(oldest) {
+			victim = c
+			oldest = last
 		}
 	}
 

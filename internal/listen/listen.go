@@ -39,7 +39,8 @@ func Open(address string, config func() (*tls.Config, error)) (net.Listener, err
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			c, err := config()
 			if err == nil {
-				c.MinVersion, c.NextProtos = tls.VersionTLS12, []string{"http/1.1"}
+				c.MinVersion = tls.VersionTLS12
+				c.NextProtos = []string{"http/1.1"}
 			}
 			return c, err
 		},
@@ -61,7 +62,8 @@ const (
 // CheckPath returns a [fail.ErrUsage] if the path, or the temporary path that [Unix] uses, is too long for a socket.
 func CheckPath(path string) error {
 	opened := filepath.Join(filepath.Dir(path), prefix+strings.Repeat("0", digits), first)
-	if most := maxPath - (len(opened) - len(filepath.Dir(path))); len(path) > maxPath || len(opened) > maxPath {
+	if len(path) > maxPath || len(opened) > maxPath {
+		most := maxPath - (len(opened) - len(filepath.Dir(path)))
 		return fail.WithHint(fail.Usagef("%s is too long for a socket path", path),
 			"use a directory path of at most %d bytes and a short file name, as in %s/run/etcdha/daemon.sock", most, UnixScheme)
 	}
@@ -94,7 +96,8 @@ func Unix(path string) (net.Listener, error) {
 	}
 
 	s := &socket{Listener: l, path: path}
-	if err = os.Chmod(opened, 0o600); err == nil {
+	err = os.Chmod(opened, 0o600)
+	if err == nil {
 		s.is, err = os.Lstat(opened)
 	}
 	if err == nil {

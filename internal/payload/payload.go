@@ -77,7 +77,11 @@ func Check(text string) error {
 	for _, kind := range []string{"failure", "recovery", "emergency", "notice"} {
 		bare := Data{Kind: kind, Instance: odd, Cluster: "production", Subject: "member", Text: odd, Time: at, Since: at, Until: at}
 		full := bare
-		full.Job, full.Subject, full.Error, full.Hint = "snapshot", "snapshot", odd, odd
+		full.Job = "snapshot"
+		full.Subject = "snapshot"
+		full.Error = odd
+		full.Hint = odd
+
 		for _, d := range []Data{bare, full} {
 			if _, err := Render(text, d); err != nil {
 				return err

@@ -97,7 +97,8 @@ func Fit(s string, columns int) string {
 	runes := []rune(s)
 	end := len(runes)
 	for width := 0; end > 0; end-- {
-		if width += runewidth.RuneWidth(runes[end-1]); width > left/2 {
+		width += runewidth.RuneWidth(runes[end-1])
+		if width > left/2 {
 			break
 		}
 	}

@@ -98,8 +98,9 @@ func blocks(data []byte) []*pem.Block {
 	var clean []byte
 	begins := false
 	for line := range strings.Lines(readable) {
-		if line = strings.TrimSpace(line); line != "" || !begins { // drop empty lines after BEGIN, which would end the PEM headers
-			clean = append(append(clean, line...), '\n')
+		line = strings.TrimSpace(line)
+		if line != "" || !begins { // drop empty lines after BEGIN, which would end the PEM headers
+			clean = append(clean, line+"\n"...)
 			begins = border.MatchString(line)
 		}
 	}
@@ -139,10 +140,18 @@ func inDER(data []byte) []*pem.Block {
 	}
 	_, pkcs12 := asn1.Unmarshal(data, &store)
 
-	for _, form := range []struct {
+	forms := []struct {
 		kind string
 		err  error
-	}{{PrivateKey, pkcs8}, {"RSA " + PrivateKey, pkcs1}, {"EC " + PrivateKey, sec1}, {PublicKey, public}, {protectedKey, encrypted}, {keyStore, pkcs12}} {
+	}{
+		{PrivateKey, pkcs8},
+		{"RSA " + PrivateKey, pkcs1},
+		{"EC " + PrivateKey, sec1},
+		{PublicKey, public},
+		{protectedKey, encrypted},
+		{keyStore, pkcs12},
+	}
+	for _, form := range forms {
 		if form.err == nil {
 			return []*pem.Block{{Type: form.kind, Bytes: data}}
 		}
