@@ -63,7 +63,7 @@ func In(files map[string][]byte) Set {
 			candidates = certificates
 		}
 
-		key := keyIn(name, data, candidates)
+		key := classifyKey(name, data, candidates)
 		if issued := underExternalCA[path.Base(name)]; issued.key != "" && files[path.Join(path.Dir(name), issued.ca)] != nil {
 			key = issued.key
 		}
@@ -92,14 +92,14 @@ var underExternalCA = map[string]struct {
 func isToken(name string) bool { return strings.HasSuffix(name, "/server/token") }
 
 var (
-	ofServiceAccounts = regexp.MustCompile(`^sa[.-]|service-?account`)
-	ofEtcd            = regexp.MustCompile(`/etcd/([^/]+/)?[^/]+$|etcd[^/]*$`)
-	ofFrontProxy      = regexp.MustCompile(`(front-?proxy|aggregator|request-?header)[^/]*$`)
+	serviceAccountName = regexp.MustCompile(`^sa[.-]|service-?account`)
+	etcdPath           = regexp.MustCompile(`/etcd/([^/]+/)?[^/]+$|etcd[^/]*$`)
+	frontProxyPath     = regexp.MustCompile(`(front-?proxy|aggregator|request-?header)[^/]*$`)
 )
 
-// keyIn returns which cluster key a file contains, or "". A CA key counts only if its certificate is also present. The
+// classifyKey returns which cluster key a file contains, or "". A CA key counts only if its certificate is also present. The
 // purpose of a key is derived from the file's path, because the content does not reveal it.
-func keyIn(name string, data []byte, certificates []*x509.Certificate) Set {
+func classifyKey(name string, data []byte, certificates []*x509.Certificate) Set {
 	key := parseKey(data)
 	if key == nil {
 		return ""
@@ -108,13 +108,13 @@ func keyIn(name string, data []byte, certificates []*x509.Certificate) Set {
 	public, _ := x509.MarshalPKIXPublicKey(key.Public())
 	i := slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubjectPublicKeyInfo, public) })
 	switch {
-	case ofServiceAccounts.MatchString(path.Base(name)):
+	case serviceAccountName.MatchString(path.Base(name)):
 		return ServiceAccounts
 	case i < 0 || !certificates[i].IsCA:
 		return ""
-	case ofEtcd.MatchString(name):
+	case etcdPath.MatchString(name):
 		return EtcdCA
-	case ofFrontProxy.MatchString(name):
+	case frontProxyPath.MatchString(name):
 		return FrontProxyCA
 	}
 	return CA

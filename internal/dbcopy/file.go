@@ -20,9 +20,9 @@ type File struct {
 	// Tee receives exactly the bytes that are hashed, until [File.Digest] returns. Set Tee before the first write.
 	Tee io.Writer
 
-	f     *os.File
-	size  int64
-	grown func(size int64)
+	f      *os.File
+	size   int64
+	onGrow func(size int64)
 
 	written atomic.Int64
 	changed chan struct{} // signals the hashing goroutine that the file may have grown
@@ -35,9 +35,17 @@ type File struct {
 // NewFile wraps an empty file that will receive size bytes. Only the first dbSize bytes are hashed, because the rest is
 // the digest trailer. The callback receives the new file size after each write. The caller must call [File.Stop] before
 // closing or truncating the file.
-func NewFile(ctx context.Context, f *os.File, size, dbSize int64, grown func(size int64)) *File {
+func NewFile(ctx context.Context, f *os.File, size, dbSize int64, onGrow func(size int64)) *File {
 	ctx, stop := context.WithCancel(ctx)
-	file := &File{Tee: io.Discard, f: f, size: size, grown: grown, changed: make(chan struct{}, 1), stop: stop, hashed: make(chan struct{})}
+	file := &File{
+		Tee:     io.Discard,
+		f:       f,
+		size:    size,
+		onGrow:  onGrow,
+		changed: make(chan struct{}, 1),
+		stop:    stop,
+		hashed:  make(chan struct{}),
+	}
 
 	go func() {
 		defer close(file.hashed)
@@ -63,7 +71,7 @@ func (f *File) Write(p []byte) (int, error) {
 func (f *File) Missing() int64 { return f.size - f.written.Load() }
 
 func (f *File) grow(n int64) {
-	f.grown(f.written.Add(n))
+	f.onGrow(f.written.Add(n))
 	select {
 	case f.changed <- struct{}{}:
 	default:

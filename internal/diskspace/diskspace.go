@@ -50,9 +50,9 @@ func Temporary(ctx context.Context) context.Context {
 	return context.WithValue(ctx, temporaryKey{}, true)
 }
 
-type promiseKey struct{}
+type reservationKey struct{}
 
-type promise struct {
+type reservation struct {
 	disk  Disk
 	bytes func() int64
 }
@@ -64,7 +64,7 @@ func Behind(ctx context.Context, dir string, bytes func() int64) context.Context
 	if err != nil { // the other writer will fail too, and needs no room
 		return ctx
 	}
-	return context.WithValue(ctx, promiseKey{}, promise{d, bytes})
+	return context.WithValue(ctx, reservationKey{}, reservation{d, bytes})
 }
 
 const (
@@ -88,10 +88,10 @@ const (
 	// higher, because kubelet's total includes the 5 % that ext4 reserves for root.
 	kubeletPercent = 16
 
-	// smallParts limits [Temporary] files to 1/smallParts of the free space. If only kubeletPercent is free, the files use
+	// temporaryDivisor limits [Temporary] files to 1/temporaryDivisor of the free space. If only kubeletPercent is free, the files use
 	// at most 1 % of the disk, so kubelet does not evict pods. If only [EtcdReserve] is free, the files use less than
 	// dbGrowth, so the WAL can still grow fully.
-	smallParts = kubeletPercent / (kubeletPercent - 15)
+	temporaryDivisor = kubeletPercent / (kubeletPercent - 15)
 )
 
 // ErrReserved means that a write would use space that is reserved for etcd or kubelet.
@@ -119,22 +119,24 @@ func checkMore(ctx context.Context, dir string, written, need int64, hint string
 		return nil
 	}
 
-	if p, ok := ctx.Value(promiseKey{}).(promise); ok && d.Shares(p.disk) {
+	if p, ok := ctx.Value(reservationKey{}).(reservation); ok && d.Shares(p.disk) {
 		need += p.bytes()
 	}
 
 	priority, _ := ctx.Value(priorityKey{}).(Priority)
-	isPlenty := d.Free-need >= max(EtcdReserve, d.kubeletShare(priority))
+	hasAmpleRoom := d.Free-need >= max(EtcdReserve, d.kubeletShare(priority))
 
 	// Searching for etcd reads all processes, so search only if a reserve could change the result.
-	if !isPlenty && priority != Urgent {
+	if !hasAmpleRoom && priority != Urgent {
 		d = thisHost().describe(d)
 	}
 	return fail.WithHint(d.check(priority, need), "%s", hint)
 }
 
-// isSmall reports whether a file's final size is at most 1/smallParts of the space that would be free without the file.
-func (d Disk) isSmall(written, need int64) bool { return written+need <= (d.Free+written)/smallParts }
+// isSmall reports whether a file's final size is at most 1/temporaryDivisor of the space that would be free without the file.
+func (d Disk) isSmall(written, need int64) bool {
+	return written+need <= (d.Free+written)/temporaryDivisor
+}
 
 func (d Disk) check(p Priority, need int64) error {
 	var kept int64

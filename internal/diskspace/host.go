@@ -61,9 +61,9 @@ func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
 	return disks
 }
 
-// searchLasts is how long the result of the search for etcd's disks is cached. Without the cache, capturing the change log
+// searchCacheTTL is how long the result of the search for etcd's disks is cached. Without the cache, capturing the change log
 // would repeat the search every second.
-const searchLasts = 10 * time.Second
+const searchCacheTTL = 10 * time.Second
 
 var search struct {
 	sync.Mutex
@@ -86,7 +86,7 @@ func thisHost() *host {
 	defer search.Unlock()
 	if search.found == nil {
 		search.found = findHost(search.dataDirs)
-		time.AfterFunc(searchLasts, func() {
+		time.AfterFunc(searchCacheTTL, func() {
 			search.Lock()
 			defer search.Unlock()
 			search.found = nil

@@ -9,7 +9,7 @@ import (
 // Advertised returns the configured endpoints followed by the client URLs of all members. It uses the member list of the
 // first endpoint that responds, and returns nil if no endpoint responds within six seconds.
 func (c Config) Advertised(ctx context.Context) []string {
-	ctx, cancel := context.WithTimeout(ctx, 3*ownTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*localTimeout)
 	defer cancel()
 
 	answers := make(chan []string, len(c.Endpoints))

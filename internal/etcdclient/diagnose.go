@@ -25,7 +25,7 @@ const probeTimeout = 2 * time.Second
 func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error {
 	explained := c.Silence(ctx, endpoint, Explain(endpoint, err))
 	if pasted := textfile.Pasted(c.Password); pasted != "" && hasReason(explained, wrongPassword) {
-		return because(endpoint, err, wrongPassword, "the password has "+pasted)
+		return withReason(endpoint, err, wrongPassword, "the password has "+pasted)
 	}
 	if explained == nil || strings.HasPrefix(endpoint, "http://") {
 		return explained
@@ -38,7 +38,7 @@ func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error 
 		}
 	}
 
-	_, outdated := parsePeriod(err.Error())
+	_, outdated := parseValidityProblem(err.Error())
 	if outdated || hasReason(explained, refusedAsExpired) {
 		if named := c.outOfDate(endpoint, err); named != nil {
 			return named

@@ -28,29 +28,29 @@ func Discover(ctx context.Context, domain, service string, insecure bool) ([]str
 		err = ctx.Err()
 	}
 	if err != nil {
-		return nil, fail.WithHint(fmt.Errorf("discover etcd in %s: %w", domain, err), "%s", recordsOf(domain, service))
+		return nil, fail.WithHint(fmt.Errorf("discover etcd in %s: %w", domain, err), "%s", srvHint(domain, service))
 	}
 
 	var urls []string
 	for _, url := range found.Endpoints {
 		if insecure || !strings.HasPrefix(url, "http://") {
-			urls = append(urls, withoutRoot(url))
+			urls = append(urls, trimRootDot(url))
 		}
 	}
 	if len(urls) == 0 {
 		return nil, fail.WithHint(fmt.Errorf("discover etcd in %s: the SRV records list no https:// server", domain), "%s",
-			recordsOf(domain, service))
+			srvHint(domain, service))
 	}
 	return urls, nil
 }
 
-// withoutRoot removes the dot at the end of a fully qualified host name.
-func withoutRoot(url string) string {
+// trimRootDot removes the dot at the end of a fully qualified host name.
+func trimRootDot(url string) string {
 	colon := strings.LastIndex(url, ":")
 	return strings.TrimSuffix(url[:colon], ".") + url[colon:]
 }
 
-func recordsOf(domain, service string) string {
+func srvHint(domain, service string) string {
 	record := func(scheme string) string {
 		return "_" + srv.GetSRVService("etcd-client", service, scheme) + "._tcp." + domain
 	}

@@ -95,9 +95,9 @@ func (e *Endpoints) Learn(advertised []string) {
 // It skips loopback URLs, because a loopback address reaches a different member on each host. If a known endpoint is a
 // loopback URL too, all members are assumed to run on this host, and loopback URLs are appended.
 func Learn(known, advertised []string) []string {
-	here := slices.ContainsFunc(known, OnLoopback)
+	allLocal := slices.ContainsFunc(known, OnLoopback)
 	for _, endpoint := range advertised {
-		if !slices.Contains(known, endpoint) && (here || !OnLoopback(endpoint)) {
+		if !slices.Contains(known, endpoint) && (allLocal || !OnLoopback(endpoint)) {
 			known = append(known, endpoint)
 		}
 	}

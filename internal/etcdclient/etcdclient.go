@@ -71,7 +71,7 @@ func (c Config) Dial(endpoint string, options ...grpc.DialOption) (*clientv3.Cli
 	cfg.MaxUnaryRetries = maxRetries
 	cfg.MaxCallRecvMsgSize = cmp.Or(c.MaxReply, defaultMaxReply)
 	cfg.DialOptions = append(cfg.DialOptions,
-		grpc.WithChainUnaryInterceptor(loginAtOnce, withHeader),
+		grpc.WithChainUnaryInterceptor(failLoginFast, withHeader),
 		grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(streamWindow),
 		grpc.WithReadBufferSize(readBuffer))
 
@@ -97,14 +97,14 @@ func (c Config) Check() error {
 }
 
 func (c Config) load(endpoint string) (*clientv3.Config, error) {
-	if err := c.missing(); err != nil {
+	if err := c.checkFilesExist(); err != nil {
 		return nil, err
 	}
 	if (c.Cert == "") != (c.Key == "") {
 		return nil, fail.Usagef("a client certificate and its key must be set together")
 	}
 
-	security, err := c.TLS()
+	tlsConfig, err := c.TLS()
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (c Config) load(endpoint string) (*clientv3.Config, error) {
 		DialTimeout:          cmp.Or(c.DialTimeout, defaultDialTimeout),
 		DialKeepAliveTime:    c.KeepAliveTime,
 		DialKeepAliveTimeout: c.KeepAliveTimeout,
-		TLS:                  security,
+		TLS:                  tlsConfig,
 		Token:                c.Token,
 	}
 	if c.Token == "" {
@@ -124,8 +124,8 @@ func (c Config) load(endpoint string) (*clientv3.Config, error) {
 	return cfg, nil
 }
 
-// missing returns an error that names every missing file, so that all can be fixed at once.
-func (c Config) missing() error {
+// checkFilesExist returns an error that names every missing file, so that all can be fixed at once.
+func (c Config) checkFilesExist() error {
 	if c.usesKept() {
 		return nil
 	}

@@ -87,7 +87,7 @@ func Explain(endpoint string, err error) error {
 	}
 
 	text := err.Error()
-	if p, ok := parsePeriod(text); ok {
+	if p, ok := parseValidityProblem(text); ok {
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate " + p.text, err}, "%s", p.hint)
 	}
 	if strings.Contains(text, "expired certificate") {

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// maxPage limits the size of an HTTP response body in bytes. It is enough for a member with thousands of metrics.
-const maxPage = 16 << 20
+// maxBodySize limits the size of an HTTP response body in bytes. It is enough for a member with thousands of metrics.
+const maxBodySize = 16 << 20
 
 // Get requests an HTTP path, such as /metrics, from the member at an endpoint. The size of the response body is limited.
 // The caller must close the body.
 func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response, error) {
-	security, err := c.TLS()
+	tlsConfig, err := c.TLS()
 	if err != nil {
 		return nil, err
 	}
 
 	switch {
 	case strings.Contains(endpoint, "://"):
-	case security != nil:
+	case tlsConfig != nil:
 		endpoint = "https://" + endpoint
 	default:
 		endpoint = "http://" + endpoint
@@ -34,13 +34,13 @@ func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response,
 	}
 
 	// The TLS handshake needs its own timeout, because it continues after the request's context has ended.
-	transport := &http.Transport{TLSClientConfig: security, DisableKeepAlives: true, TLSHandshakeTimeout: time.Second}
+	transport := &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true, TLSHandshakeTimeout: time.Second}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 
-	resp.Body = http.MaxBytesReader(nil, resp.Body, maxPage)
+	resp.Body = http.MaxBytesReader(nil, resp.Body, maxBodySize)
 	return resp, nil
 }
 

@@ -36,18 +36,20 @@ var ErrLoginNeedsQuorum = errors.New("password logins require quorum")
 // login at a voter; see [Config.Login].
 var ErrLearnerLogin = errors.New("a learner does not accept logins")
 
-// loginAtOnce makes a login fail immediately, with a clear error, if the member is unreachable or has no leader. By
+// failLoginFast makes a login fail immediately, with a clear error, if the member is unreachable or has no leader. By
 // default, the login would wait until its deadline.
-func loginAtOnce(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func failLoginFast(
+	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
 	if method != pb.Auth_Authenticate_FullMethodName {
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
 
 	err := invoke(clientv3.WithRequireLeader(ctx), method, req, reply, conn, append(opts, grpc.WaitForReady(false))...)
-	switch said := rpctypes.Error(err); {
-	case errors.Is(said, rpctypes.ErrNoLeader):
+	switch etcdErr := rpctypes.Error(err); {
+	case errors.Is(etcdErr, rpctypes.ErrNoLeader):
 		return fmt.Errorf("%w: %w", ErrLoginNeedsQuorum, err)
-	case errors.Is(said, rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)):
+	case errors.Is(etcdErr, rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)):
 		return fmt.Errorf("%w: %w", ErrLearnerLogin, err)
 	}
 	return err

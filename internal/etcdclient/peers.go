@@ -52,26 +52,26 @@ func peerURL(endpoint string, secure bool) string {
 	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(number+1))
 }
 
-// maxMembers limits the size of a member list in bytes.
-const maxMembers = 1 << 20
+// maxMemberListSize limits the size of a member list in bytes.
+const maxMemberListSize = 1 << 20
 
-// askPeer fetches the member list from the peer URL of an etcd. The peer URL responds as soon as etcd runs, even without quorum.
-func askPeer(ctx context.Context, peerURL string, security *tls.Config) ([]peer, error) {
-	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
+// fetchPeerMembers fetches the member list from the peer URL of an etcd. The peer URL responds as soon as etcd runs, even without quorum.
+func fetchPeerMembers(ctx context.Context, peerURL string, tlsConfig *tls.Config) ([]peer, error) {
+	ctx, cancel := context.WithTimeout(ctx, reachabilityTimeout)
 	defer cancel()
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, peerURL+"/members", nil)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := (&http.Transport{TLSClientConfig: security, DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := (&http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 
 	var members []peer // the field names match etcd's JSON
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMembers)).Decode(&members); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMemberListSize)).Decode(&members); err != nil {
 		return nil, fmt.Errorf("%s: read members: %w", peerURL, err)
 	}
 	if len(members) == 0 {
@@ -92,7 +92,7 @@ func notListening(ctx context.Context, members []peer) []string {
 					return false
 				}
 
-				conn, err := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", u.Host)
+				conn, err := (&net.Dialer{Timeout: reachabilityTimeout}).DialContext(ctx, "tcp", u.Host)
 				if err != nil {
 					return false
 				}

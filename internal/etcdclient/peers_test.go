@@ -12,7 +12,7 @@ func TestPeerThatPrefersHTTP2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if members, err := askPeer(t.Context(), server.URL, security); err != nil || members[0].Name != "cp1" {
+	if members, err := fetchPeerMembers(t.Context(), server.URL, security); err != nil || members[0].Name != "cp1" {
 		t.Errorf("got %v, %v", members, err)
 	}
 }

@@ -27,7 +27,7 @@ const proxyHeadStart = defaultDialTimeout / 2
 // maxProxyReply limits the size in bytes of the header in a proxy's reply.
 const maxProxyReply = 64 << 10
 
-var errProxySilent = errors.New("does not answer")
+var errProxyNoAnswer = errors.New("does not answer")
 
 // proxyFor returns the proxy that gRPC would use for an endpoint, or nil.
 func proxyFor(endpoint string) *url.URL {
@@ -89,14 +89,14 @@ func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, 
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
 	if err != nil {
-		return nil, errProxySilent
+		return nil, errProxyNoAnswer
 	}
 
 	// If the context ends, a deadline in the past interrupts the request.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	rest, err := requestTunnel(conn, proxy.User, address)
 	if !stop() {
-		err = errProxySilent
+		err = errProxyNoAnswer
 	}
 	if err != nil {
 		_ = conn.Close()
@@ -114,13 +114,13 @@ func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader
 		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
 	}
 	if err := request.Write(conn); err != nil {
-		return nil, errProxySilent
+		return nil, errProxyNoAnswer
 	}
 
 	buffer := bufio.NewReader(io.LimitReader(conn, maxProxyReply))
 	reply, err := http.ReadResponse(buffer, request)
 	if err != nil {
-		return nil, errProxySilent
+		return nil, errProxyNoAnswer
 	}
 	if reply.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("refuses with HTTP status %d", reply.StatusCode)

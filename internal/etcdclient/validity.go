@@ -21,45 +21,45 @@ const refusedAsExpired = "the client certificate has expired according to the se
 // unknown without a connection.
 var hostCommands = sync.OnceValue(func() installer.Commands { return etcdflags.OfHost("/").CommandsFor(0) })
 
-// period explains why a certificate is outside its validity period.
-type period struct {
+// validityProblem explains why a certificate is outside its validity period.
+type validityProblem struct {
 	text, hint string
 	hasExpired bool // false means that the certificate is not valid yet
 }
 
-// periodError matches the message of crypto/x509 for a certificate outside its validity period. A pattern is needed,
+// validityPattern matches the message of crypto/x509 for a certificate outside its validity period. A pattern is needed,
 // because gRPC passes on only the text of the error.
-var periodError = regexp.MustCompile(`current time ([0-9TZ:+-]+) is (before|after) ([0-9TZ:+-]+)`)
+var validityPattern = regexp.MustCompile(`current time ([0-9TZ:+-]+) is (before|after) ([0-9TZ:+-]+)`)
 
-func parsePeriod(text string) (p period, ok bool) {
-	found := periodError.FindStringSubmatch(text)
+func parseValidityProblem(text string) (p validityProblem, ok bool) {
+	found := validityPattern.FindStringSubmatch(text)
 	if found == nil {
-		return period{}, false
+		return validityProblem{}, false
 	}
 
 	if found[2] == "after" {
-		return period{text: "expired on " + found[3], hint: hostCommands().RenewExpired(), hasExpired: true}, true
+		return validityProblem{text: "expired on " + found[3], hint: hostCommands().RenewExpired(), hasExpired: true}, true
 	}
-	return period{
+	return validityProblem{
 		text: fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
 		hint: "compare the clocks of the hosts (date -u); if this host's clock is right, " +
 			"the certificate was issued on a host whose clock was ahead: renew the certificate",
 	}, true
 }
 
-// periodOf explains why a certificate is outside its validity period, using the same clock as crypto/tls. It returns false
+// validityProblemOf explains why a certificate is outside its validity period, using the same clock as crypto/tls. It returns false
 // if the dates are valid.
-func periodOf(cert *x509.Certificate) (p period, ok bool) {
+func validityProblemOf(cert *x509.Certificate) (p validityProblem, ok bool) {
 	_, err := cert.Verify(x509.VerifyOptions{Roots: x509.NewCertPool()}) // Verify checks the dates before the chain
 	if invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err); !isInvalid || invalid.Reason != x509.Expired {
-		return period{}, false
+		return validityProblem{}, false
 	}
-	return parsePeriod(err.Error())
+	return parseValidityProblem(err.Error())
 }
 
 // OutOfDate says why a certificate is not valid now, such as "expired on 2026-12-22T22:12:20Z", or returns "".
 func OutOfDate(cert *x509.Certificate) string {
-	p, _ := periodOf(cert)
+	p, _ := validityProblemOf(cert)
 	return p.text
 }
 
@@ -76,11 +76,11 @@ func (c Config) outOfDate(endpoint string, err error) error {
 		}
 
 		// One valid certificate in the file is enough.
-		var last period
+		var last validityProblem
 		for _, cert := range certs {
-			p, ok := periodOf(cert)
+			p, ok := validityProblemOf(cert)
 			if !ok { // a renewed CA is often kept beside the old one
-				last = period{}
+				last = validityProblem{}
 				break
 			}
 			last = p
@@ -93,7 +93,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 			continue
 		}
 
-		named := because(endpoint, err, fmt.Sprintf("the %s %s %s", file.what, file.name, last.text), last.hint)
+		named := withReason(endpoint, err, fmt.Sprintf("the %s %s %s", file.what, file.name, last.text), last.hint)
 		if last.hasExpired {
 			return fail.As(fail.ErrPermanent, named)
 		}
@@ -108,6 +108,6 @@ func (c Config) clocksDiffer(endpoint string, err error) error {
 	if readErr != nil {
 		return Explain(endpoint, err)
 	}
-	return because(endpoint, err, fmt.Sprintf("the server rejected the client certificate %s as expired, but it is valid from %s to %s",
+	return withReason(endpoint, err, fmt.Sprintf("the server rejected the client certificate %s as expired, but it is valid from %s to %s",
 		c.Cert, certs[0].NotBefore.Format(time.RFC3339), certs[0].NotAfter.Format(time.RFC3339)), "compare the clocks of both hosts: date -u")
 }

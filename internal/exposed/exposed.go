@@ -11,9 +11,9 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// patience is the timeout for inspecting the store directory, which may be on an unreachable network share. A timeout is
+// statTimeout is the timeout for inspecting the store directory, which may be on an unreachable network share. A timeout is
 // not logged, because the code that uses the store reports the problem.
-const patience = time.Second
+const statTimeout = time.Second
 
 // Warn logs a warning if the store is a world-writable directory, because any user could then delete or replace backups.
 func Warn(log *slog.Logger, store string) {
@@ -22,7 +22,7 @@ func Warn(log *slog.Logger, store string) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), statTimeout)
 	defer cancel()
 	fi, err := timer.Within(ctx, log, 0, func() (os.FileInfo, error) { return os.Stat(u.Path) })
 	if err == nil && fi.Mode().Perm()&0o002 != 0 {

@@ -13,7 +13,7 @@ import (
 // stack of a panic that [Catch] caught earlier.
 func Recover(log *slog.Logger, err *error) {
 	if v := recover(); v != nil {
-		*err = caught(v)
+		*err = panicToError(v)
 	}
 	if p, ok := errors.AsType[*panicError](*err); ok && !p.logged.Swap(true) {
 		log.Error("a panic was caught", "panic", p.value, "stack", string(p.stack))
@@ -23,7 +23,7 @@ func Recover(log *slog.Logger, err *error) {
 // Catch is like [Recover], for functions without a logger. The error stores the stack, so that a later Recover can log it.
 func Catch(err *error) {
 	if v := recover(); v != nil {
-		*err = caught(v)
+		*err = panicToError(v)
 	}
 }
 
@@ -54,7 +54,7 @@ func (g *Group) Go(f func()) {
 func (g *Group) Wait() {
 	g.wait.Wait()
 	if g.first != nil {
-		panic(carried{g.first})
+		panic(forwardedPanic{g.first})
 	}
 }
 
@@ -67,20 +67,20 @@ type panicError struct {
 
 func (p *panicError) Error() string { return fmt.Sprintf("panic: %v", p.value) }
 
-// caught converts a recovered value to an error. It records the stack, so it must be called from the deferred function
+// panicToError converts a recovered value to an error. It records the stack, so it must be called from the deferred function
 // that recovered.
-func caught(v any) error {
-	if c, ok := v.(carried); ok {
+func panicToError(v any) error {
+	if c, ok := v.(forwardedPanic); ok {
 		return c.err
 	}
 	return WithHint(&panicError{value: v, stack: debug.Stack()}, "this is a bug in etcdha; see the log for the stack trace")
 }
 
-// carried is the panic value with which [Group.Wait] passes on a panic from another goroutine.
-type carried struct{ err error }
+// forwardedPanic is the panic value with which [Group.Wait] passes on a panic from another goroutine.
+type forwardedPanic struct{ err error }
 
 // String returns the original panic value and stack. The runtime prints this text if the panic is not recovered.
-func (c carried) String() string {
+func (c forwardedPanic) String() string {
 	p, _ := errors.AsType[*panicError](c.err)
 	return fmt.Sprintf("%v\n\n%s", p.value, p.stack)
 }

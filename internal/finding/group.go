@@ -64,7 +64,7 @@ func Group(facts []Fact) []Cause {
 	}
 
 	slices.SortStableFunc(causes, func(a, b Cause) int {
-		return cmp.Or(cmp.Compare(b.Weight, a.Weight), cmp.Compare(a.turn(), b.turn()))
+		return cmp.Or(cmp.Compare(b.Weight, a.Weight), cmp.Compare(a.sortRank(), b.sortRank()))
 	})
 
 	nameObstacles(causes)
@@ -113,8 +113,8 @@ func (c *Cause) addEffect(effect Fact, isShown bool) {
 	}
 }
 
-// turn returns the sort key for causes of equal weight. Unfinished work sorts first.
-func (c *Cause) turn() int {
+// sortRank returns the sort key for causes of equal weight. Unfinished work sorts first.
+func (c *Cause) sortRank() int {
 	if slices.Contains(unfinishedWork, c.Code) {
 		return 0
 	}

@@ -54,18 +54,18 @@ const maxPath = 103
 // A socket is first created in a temporary directory next to its final path. These constants describe the temporary path.
 // os.MkdirTemp appends at most ten digits to the prefix.
 const (
-	prefix = ".etcdha-"
-	first  = "s"
-	digits = 10
+	tempDirPrefix  = ".etcdha-"
+	tempSocketName = "s"
+	tempDirDigits  = 10
 )
 
 // CheckPath returns a [fail.ErrUsage] if the path, or the temporary path that [Unix] uses, is too long for a socket.
 func CheckPath(path string) error {
-	opened := filepath.Join(filepath.Dir(path), prefix+strings.Repeat("0", digits), first)
-	if len(path) > maxPath || len(opened) > maxPath {
-		most := maxPath - (len(opened) - len(filepath.Dir(path)))
+	tempPath := filepath.Join(filepath.Dir(path), tempDirPrefix+strings.Repeat("0", tempDirDigits), tempSocketName)
+	if len(path) > maxPath || len(tempPath) > maxPath {
+		maxDirLength := maxPath - (len(tempPath) - len(filepath.Dir(path)))
 		return fail.WithHint(fail.Usagef("%s is too long for a socket path", path),
-			"use a directory path of at most %d bytes and a short file name, as in %s/run/etcdha/daemon.sock", most, UnixScheme)
+			"use a directory path of at most %d bytes and a short file name, as in %s/run/etcdha/daemon.sock", maxDirLength, UnixScheme)
 	}
 	return nil
 }
@@ -79,29 +79,29 @@ func Unix(path string) (net.Listener, error) {
 	if err := CheckPath(path); err != nil {
 		return nil, err
 	}
-	if err := free(path); err != nil {
+	if err := checkUnused(path); err != nil {
 		return nil, err
 	}
 
-	dir, err := os.MkdirTemp(filepath.Dir(path), prefix)
+	dir, err := os.MkdirTemp(filepath.Dir(path), tempDirPrefix)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // the directory is empty by then
 
-	opened := filepath.Join(dir, first)
-	l, err := net.Listen("unix", opened)
+	tempPath := filepath.Join(dir, tempSocketName)
+	l, err := net.Listen("unix", tempPath)
 	if err != nil {
 		return nil, err
 	}
 
 	s := &socket{Listener: l, path: path}
-	err = os.Chmod(opened, 0o600)
+	err = os.Chmod(tempPath, 0o600)
 	if err == nil {
-		s.is, err = os.Lstat(opened)
+		s.info, err = os.Lstat(tempPath)
 	}
 	if err == nil {
-		err = os.Rename(opened, path) // replaces the socket of a dead process
+		err = os.Rename(tempPath, path) // replaces the socket of a dead process
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -114,19 +114,19 @@ func Unix(path string) (net.Listener, error) {
 type socket struct {
 	net.Listener
 	path string
-	is   fs.FileInfo
+	info fs.FileInfo
 }
 
 // Close implements [net.Listener]. It does not remove a file that replaced the socket.
 func (s *socket) Close() error {
-	if there, err := os.Lstat(s.path); err == nil && os.SameFile(there, s.is) {
+	if current, err := os.Lstat(s.path); err == nil && os.SameFile(current, s.info) {
 		_ = os.Remove(s.path)
 	}
 	return s.Listener.Close()
 }
 
-// free returns an error unless the path does not exist or is a stale socket.
-func free(path string) error {
+// checkUnused returns an error unless the path does not exist or is a stale socket.
+func checkUnused(path string) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

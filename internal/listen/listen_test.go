@@ -154,7 +154,8 @@ func TestLongPath(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	long := filepath.Join(dir, strings.Repeat("d", maxPath-len(dir)-len("/")-len("/"+prefix+"/"+first)-digits))
+	tempSuffix := len("/"+tempDirPrefix+"/"+tempSocketName) + tempDirDigits
+	long := filepath.Join(dir, strings.Repeat("d", maxPath-len(dir)-len("/")-tempSuffix))
 	for _, d := range []string{long, long + "d"} {
 		if err := os.Mkdir(d, 0o700); err != nil {
 			t.Fatal(err)

@@ -37,14 +37,14 @@ type Health struct {
 // Routes returns a handler for /healthz, /readyz and /metrics.
 func (h Health) Routes() *http.ServeMux {
 	mux := http.NewServeMux()
-	mux.Handle("/healthz", answer(h.Alive))
-	mux.Handle("/readyz", answer(h.Ready))
+	mux.Handle("/healthz", checkHandler(h.Alive))
+	mux.Handle("/readyz", checkHandler(h.Ready))
 	mux.Handle("/metrics", h.Metrics)
 	return mux
 }
 
-// answer returns a handler that runs a health check and responds with the resulting text or error.
-func answer(check func() (string, error)) http.Handler {
+// checkHandler returns a handler that runs a health check and responds with the resulting text or error.
+func checkHandler(check func() (string, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		text, err := check()
 		if err != nil {
@@ -60,7 +60,7 @@ func answer(check func() (string, error)) http.Handler {
 // returns nil.
 func Serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.Logger) error {
 	server := &http.Server{
-		Handler:           hardened(contained(log, handler)),
+		Handler:           hardened(recoverPanics(log, handler)),
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
@@ -90,9 +90,9 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 	return nil
 }
 
-// contained wraps a handler to log its panics. After a panic, the connection is closed, so that the client notices the
+// recoverPanics wraps a handler to log its panics. After a panic, the connection is closed, so that the client notices the
 // incomplete response.
-func contained(log *slog.Logger, next http.Handler) http.Handler {
+func recoverPanics(log *slog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := func() (err error) {
 			defer fail.Recover(log, &err)

@@ -42,7 +42,7 @@ func AskAnonymously(ctx context.Context, servers []Server) Anonymous {
 // askAnonymously checks whether one apiserver answers /readyz without credentials. It retries after status 403, because a
 // starting apiserver returns 403 for a few seconds, until it has loaded the RBAC rules.
 func (s Server) askAnonymously(ctx context.Context) Anonymous {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	answer := Unknown

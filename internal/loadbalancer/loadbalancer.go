@@ -99,7 +99,7 @@ func (f Front) Render(program string) ([]byte, error) {
 		return nil, fail.Usagef("%s is the address of an apiserver: the load balancer needs its own address", f.Listen)
 	}
 
-	f.Servers = named(f.Servers)
+	f.Servers = withUniqueNames(f.Servers)
 	var file bytes.Buffer
 	err := templates.ExecuteTemplate(&file, program, f)
 	return file.Bytes(), err
@@ -117,12 +117,12 @@ func anyAddress(servers []Server) netip.Addr {
 // BothFamilies reports whether the load balancer listens for IPv6 and IPv4.
 func (f Front) BothFamilies() bool { return f.Listen.Addr() == netip.IPv6Unspecified() }
 
-// plain matches the names that need no quotes in a configuration.
-var plain = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+// unquotedName matches the names that need no quotes in a configuration.
+var unquotedName = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
 
-// named returns a sorted copy of the servers in which every name is unique. A server whose name is empty, repeated or in
+// withUniqueNames returns a sorted copy of the servers in which every name is unique. A server whose name is empty, repeated or in
 // need of quotes is named after its address.
-func named(servers []Server) []Server {
+func withUniqueNames(servers []Server) []Server {
 	servers = slices.Clone(servers)
 	slices.SortFunc(servers, func(a, b Server) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.Address.Compare(b.Address))
@@ -131,7 +131,7 @@ func named(servers []Server) []Server {
 	used := make(map[string]bool)
 	for i := range servers {
 		s := &servers[i]
-		if !plain.MatchString(s.Name) || used[s.Name] {
+		if !unquotedName.MatchString(s.Name) || used[s.Name] {
 			s.Name = fmt.Sprintf("%s:%d", s.Address.Addr(), s.Address.Port())
 		}
 		used[s.Name] = true

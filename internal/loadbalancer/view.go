@@ -33,9 +33,9 @@ type Backend struct {
 	Err         error // why the backend was not ready, or [anonymous.ErrSilent]
 }
 
-// limit is the timeout for opening all connections, and then again for sending all requests. An apiserver that cannot
+// probeTimeout is the timeout for opening all connections, and then again for sending all requests. An apiserver that cannot
 // reach etcd takes 4 s to report that it is not ready.
-const limit = 10 * time.Second
+const probeTimeout = 10 * time.Second
 
 // Look requests /readyz over several connections to an address. All connections are open at the same time, so that a load
 // balancer that prefers the least busy server spreads them over all apiservers.
@@ -44,7 +44,7 @@ func Look(ctx context.Context, address string, connections int) *View {
 	answers := make([]answer, connections)
 
 	each := func(do func(context.Context, *answer)) {
-		ctx, cancel := context.WithTimeout(ctx, limit)
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		var all fail.Group
 		for i := range answers {
@@ -116,11 +116,11 @@ func (v *View) names(i int, host string) []string {
 
 	cert := v.Backends[i].Cert
 	for _, names := range [][]string{cert.DNSNames, addressesIn(cert)} {
-		own := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		unique := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 			return slices.Contains(common, name) || strings.HasPrefix(name, "kubernetes.")
 		})
-		if len(own) > 0 {
-			return own
+		if len(unique) > 0 {
+			return unique
 		}
 	}
 

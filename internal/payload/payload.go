@@ -71,16 +71,19 @@ func Render(text string, d Data) ([]byte, error) {
 // Check returns an error unless a template produces valid JSON for each kind of event. The sample events contain
 // characters that need escaping.
 func Check(text string) error {
-	const odd = "a \"text\"\n\\"
+	const needsEscaping = "a \"text\"\n\\"
 	at := time.Unix(1, 0).UTC()
 
 	for _, kind := range []string{"failure", "recovery", "emergency", "notice"} {
-		bare := Data{Kind: kind, Instance: odd, Cluster: "production", Subject: "member", Text: odd, Time: at, Since: at, Until: at}
+		bare := Data{
+			Kind: kind, Instance: needsEscaping, Cluster: "production", Subject: "member", Text: needsEscaping,
+			Time: at, Since: at, Until: at,
+		}
 		full := bare
 		full.Job = "snapshot"
 		full.Subject = "snapshot"
-		full.Error = odd
-		full.Hint = odd
+		full.Error = needsEscaping
+		full.Hint = needsEscaping
 
 		for _, d := range []Data{bare, full} {
 			if _, err := Render(text, d); err != nil {

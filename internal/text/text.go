@@ -107,8 +107,8 @@ func Fit(s string, columns int) string {
 
 // Quote quotes an argument for a shell, so that the user can copy it from a terminal.
 func Quote(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:=,@+"
-	if s != "" && strings.Trim(s, plain) == "" {
+	const safeCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:=,@+"
+	if s != "" && strings.Trim(s, safeCharacters) == "" {
 		return s
 	}
 	if Line(s) != s { // bash, zsh and ksh support these escapes

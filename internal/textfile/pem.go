@@ -43,8 +43,8 @@ func FindPEM(name string, data []byte, kind string) ([]byte, error) {
 	var found bytes.Buffer
 	var others []string
 	for _, b := range blocks(data) {
-		own := b.Type == kind || kind == PrivateKey && strings.HasSuffix(b.Type, " "+kind)
-		if own && b.Type != protectedKey && b.Headers["DEK-Info"] == "" {
+		isWanted := b.Type == kind || kind == PrivateKey && strings.HasSuffix(b.Type, " "+kind)
+		if isWanted && b.Type != protectedKey && b.Headers["DEK-Info"] == "" {
 			_ = pem.Encode(&found, b) // cannot fail, because the headers came from pem.Decode
 			continue
 		}
@@ -79,29 +79,29 @@ func notFound(name, kind string, others []string, empty bool) error {
 }
 
 var (
-	border = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)
-	spaces = regexp.MustCompile(`\s+`)
+	pemBoundary = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)
+	spaces      = regexp.MustCompile(`\s+`)
 )
 
 // blocks parses the content of a file into PEM blocks. The content may be PEM, DER, or either of them in base64.
 func blocks(data []byte) []*pem.Block {
 	readable := string(Decode(data))
-	if !border.MatchString(readable) {
+	if !pemBoundary.MatchString(readable) {
 		if inner, err := base64.StdEncoding.DecodeString(spaces.ReplaceAllString(readable, "")); err == nil && len(inner) > 0 {
 			return blocks(inner)
 		}
-		return inDER(data)
+		return parseDER(data)
 	}
 
 	// Repair pasted PEM. In a variable, line breaks may be lost or become a literal \n. In YAML, the lines are indented.
-	readable = border.ReplaceAllString(strings.ReplaceAll(readable, `\n`, "\n"), "\n$0\n")
+	readable = pemBoundary.ReplaceAllString(strings.ReplaceAll(readable, `\n`, "\n"), "\n$0\n")
 	var clean []byte
-	begins := false
+	afterBoundary := false
 	for line := range strings.Lines(readable) {
 		line = strings.TrimSpace(line)
-		if line != "" || !begins { // drop empty lines after BEGIN, which would end the PEM headers
+		if line != "" || !afterBoundary { // drop empty lines after BEGIN, which would end the PEM headers
 			clean = append(clean, line+"\n"...)
-			begins = border.MatchString(line)
+			afterBoundary = pemBoundary.MatchString(line)
 		}
 	}
 
@@ -112,8 +112,8 @@ func blocks(data []byte) []*pem.Block {
 	return found
 }
 
-// inDER converts DER data to PEM blocks. It returns nil if it does not recognise the data.
-func inDER(data []byte) []*pem.Block {
+// parseDER converts DER data to PEM blocks. It returns nil if it does not recognise the data.
+func parseDER(data []byte) []*pem.Block {
 	if certs, err := x509.ParseCertificates(data); err == nil && len(certs) > 0 {
 		var found []*pem.Block
 		for _, c := range certs {

@@ -40,11 +40,11 @@ func (c *Call[T]) Wait(ctx context.Context, grace time.Duration, late <-chan tim
 	case <-c.done:
 	case <-late:
 	case <-ctx.Done():
-		given := time.NewTimer(grace)
-		defer given.Stop()
+		graceTimer := time.NewTimer(grace)
+		defer graceTimer.Stop()
 		select {
 		case <-c.done:
-		case <-given.C:
+		case <-graceTimer.C:
 		}
 	}
 

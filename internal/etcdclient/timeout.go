@@ -22,9 +22,9 @@ import (
 // ErrSearching means that an etcd has not found a majority of the members yet.
 var ErrSearching = errors.New("is waiting for a majority of the members")
 
-// silenceTimeout limits each probe that investigates a timeout. It is long enough for a running server to respond, and
+// reachabilityTimeout limits each probe that investigates a timeout. It is long enough for a running server to respond, and
 // short enough for a waiting user.
-const silenceTimeout = time.Second
+const reachabilityTimeout = time.Second
 
 // noAnswer is the failure reason for a request that timed out.
 const noAnswer = "no answer in time"
@@ -32,8 +32,8 @@ const noAnswer = "no answer in time"
 // noConnection is the failure reason for a timeout in which no TCP connection was established.
 const noConnection = "no connection in time"
 
-// ownTimeout is the timeout for a request to a member on this host. A healthy local member responds much sooner.
-const ownTimeout = 2 * time.Second
+// localTimeout is the timeout for a request to a member on this host. A healthy local member responds much sooner.
+const localTimeout = 2 * time.Second
 
 // Answers returns an error if the member at a local endpoint does not serve clients. A member that denies the request
 // counts as serving.
@@ -44,7 +44,7 @@ func (c Config) Answers(ctx context.Context, endpoint string) error {
 	}
 	defer client.Close()
 
-	ctx, cancel := context.WithTimeout(ctx, ownTimeout)
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 
 	// MemberList needs neither quorum nor permissions.
@@ -67,85 +67,85 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 		return err
 	}
 
-	security, tlsErr := c.TLS()
+	tlsConfig, tlsErr := c.TLS()
 	if tlsErr != nil {
 		return tlsErr
 	}
 	if strings.HasPrefix(endpoint, "http://") {
-		security = nil
+		tlsConfig = nil
 	}
 
-	conn, dialErr := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
+	conn, dialErr := (&net.Dialer{Timeout: reachabilityTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
 	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
-		return because(endpoint, err, noConnection,
+		return withReason(endpoint, err, noConnection,
 			"check the address, whether the host is up, and the proxy "+proxy.Host+" set in HTTPS_PROXY")
 	}
 	if dialErr != nil {
-		return because(endpoint, err, noConnection,
+		return withReason(endpoint, err, noConnection,
 			"check the address, and whether its host is up; if the host is up, a firewall is dropping packets")
 	}
 	defer conn.Close()
 
-	if security != nil {
+	if tlsConfig != nil {
 		if old := c.outOfDate(endpoint, err); old != nil {
 			return old
 		}
 	}
-	if serves(ctx, conn, security) {
-		return because(endpoint, err, noAnswer, "the member is up, but slow: increase the timeout, or reduce its load")
+	if responds(ctx, conn, tlsConfig) {
+		return withReason(endpoint, err, noAnswer, "the member is up, but slow: increase the timeout, or reduce its load")
 	}
-	return c.searching(ctx, endpoint, security, err)
+	return c.noMajorityError(ctx, endpoint, tlsConfig, err)
 }
 
-// because wraps the error of a request with the given reason and hint.
-func because(endpoint string, err error, reason, hint string) error {
+// withReason wraps the error of a request with the given reason and hint.
+func withReason(endpoint string, err error, reason, hint string) error {
 	if known, ok := errors.AsType[*endpointError](err); ok {
 		err = known.err // drop the earlier, less specific reason and hint
 	}
 	return fail.WithHint(&endpointError{endpoint, reason, err}, "%s", hint)
 }
 
-// serves reports whether a server responds on a new connection before the timeout. An error response also counts.
-func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
-	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
+// responds reports whether a server responds on a new connection before the timeout. An error response also counts.
+func responds(ctx context.Context, conn net.Conn, tlsConfig *tls.Config) bool {
+	ctx, cancel := context.WithTimeout(ctx, reachabilityTimeout)
 	defer cancel()
 
 	var err error
-	if security == nil {
+	if tlsConfig == nil {
 		_, _, err = anonymous.Get(ctx, conn, "/version")
 	} else {
-		security = security.Clone()
-		security.InsecureSkipVerify = true
-		err = tls.Client(conn, security).HandshakeContext(ctx)
+		tlsConfig = tlsConfig.Clone()
+		tlsConfig.InsecureSkipVerify = true
+		err = tls.Client(conn, tlsConfig).HandshakeContext(ctx)
 	}
 
-	late, ok := errors.AsType[net.Error](err)
-	return !ok || !late.Timeout()
+	netErr, ok := errors.AsType[net.Error](err)
+	return !ok || !netErr.Timeout()
 }
 
-// searching builds the error for an etcd that accepts connections but does not serve clients yet. The error names the
+// noMajorityError builds the error for an etcd that accepts connections but does not serve clients yet. The error names the
 // unreachable members, if they are known.
-func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
+func (c Config) noMajorityError(ctx context.Context, endpoint string, tlsConfig *tls.Config, err error) error {
 	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\n" +
 		"if the other members are already running, their addresses may have changed: docs/recover.md#new-addresses\n" +
 		"if a majority will never start: docs/recover.md"
 
-	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
+	members, askErr := fetchPeerMembers(ctx, peerURL(endpoint, tlsConfig != nil), tlsConfig)
 	if askErr != nil {
-		if p, ok := parsePeriod(askErr.Error()); ok {
-			return because(endpoint, errors.Join(ErrSearching, err),
+		if p, ok := parseValidityProblem(askErr.Error()); ok {
+			return withReason(endpoint, errors.Join(ErrSearching, err),
 				"etcd cannot reach the other members, because its peer certificate "+p.text, p.hint)
 		}
-		return because(endpoint, err,
+		return withReason(endpoint, err,
 			noAnswer+": the endpoint accepts connections, so it may be an etcd member that "+ErrSearching.Error(), start)
 	}
 
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)
 	if len(missing) == 0 {
-		return because(endpoint, err, "etcd is running, but "+ErrSearching.Error()+
+		return withReason(endpoint, err, "etcd is running, but "+ErrSearching.Error()+
 			". All members accept connections, so they may still be connecting to each other",
 			"try again in a minute; if the members still do not connect, check etcd's log")
 	}
-	return because(endpoint, err, "etcd is running, but "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)
+	return withReason(endpoint, err, "etcd is running, but "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)
 }
