@@ -98,8 +98,8 @@ type fitness struct {
 	// failingSince is when this instance's snapshots began to fail. It is zero if the last snapshot passed.
 	failingSince time.Time
 
-	// unfitUntil is the time until which this instance should leave the snapshots to another instance.
-	unfitUntil time.Time
+	// ineligibleUntil is the time until which this instance should leave the snapshots to another instance.
+	ineligibleUntil time.Time
 
 	saveFailed bool   // whether this instance's last attempt to take a backup failed
 	failedPeer string // name of the other instance on which the last snapshot failed, if any
@@ -271,7 +271,7 @@ func (c *cluster) isIdle() bool {
 		return true
 	}
 
-	mayInterrupt := c.runningAttempts == 0 || now.Before(c.unfitUntil)
+	mayInterrupt := c.runningAttempts == 0 || now.Before(c.ineligibleUntil)
 	awaitsStore := func(j *job) bool { return len(j.unsaved) > 0 && !j.hasStuckRecord(now) }
 	return mayInterrupt && !slices.ContainsFunc(c.jobs, awaitsStore)
 }

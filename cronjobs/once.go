@@ -75,7 +75,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 
 	var holder string // name of the instance that holds the lock
 	var ran, alarmed bool
-	e := d.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isFit, Due: c.overdueTurns, Taken: func(who string) {
+	e := d.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isEligible, Due: c.overdueTurns, Taken: func(who string) {
 		holder = who
 		if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {
 			stop()
@@ -87,7 +87,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 		}
 	}})
 
-	go c.contain("election", func() { stopIfHopeless(waiting, e, stop) })
+	go c.contain("election", func() { stopOnPermanentError(waiting, e, stop) })
 	e.Run(waiting, func(ctx context.Context, lock election.Term) {
 		if wait.Stop() {
 			record, err = o.once(ctx, lock, j, true)
@@ -118,17 +118,18 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 // lockTimeout limits how long a snapshot waits for the election lock, which is unavailable while etcd has no quorum.
 const lockTimeout = 2 * time.Minute
 
-// stopIfHopeless calls the given function if the election lock can never be taken, for example because a file is missing.
-func stopIfHopeless(ctx context.Context, e Elector, stop func()) {
+// stopOnPermanentError calls the given function if the election lock can never be taken, for example because a file is missing.
+func stopOnPermanentError(ctx context.Context, e Elector, stop func()) {
 	for timer.Sleep(ctx, time.Second) == nil {
-		if _, err := e.Trouble(); isHopeless(err) {
+		if _, err := e.Trouble(); isPermanentElectionError(err) {
 			stop()
 		}
 	}
 }
 
-// isHopeless reports whether an election error is permanent. As in the snapshot job, a [fail.ErrUnsafe] is considered temporary.
-func isHopeless(trouble error) bool { return isFinal(jobname.Snapshot, trouble) }
+// isPermanentElectionError reports whether an election error is permanent. As in the snapshot job, a
+// [fail.ErrUnsafe] is considered temporary.
+func isPermanentElectionError(err error) bool { return isFinal(jobname.Snapshot, err) }
 
 // lockError returns an error that explains why a job did not get the election lock.
 func lockError(e Elector, holder string, j *job) error {
@@ -136,7 +137,7 @@ func lockError(e Elector, holder string, j *job) error {
 	errTimeout := fmt.Errorf("this instance did not get the lock for running jobs within %s", j.Deadline)
 
 	switch {
-	case isHopeless(trouble):
+	case isPermanentElectionError(trouble):
 		return trouble
 	case trouble != nil:
 		return fmt.Errorf("%w: %w", errTimeout, trouble)

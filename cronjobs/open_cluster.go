@@ -27,7 +27,9 @@ func (o *openCluster) run() {
 	c := o.cluster
 	var e Elector = alwaysActive{c.o.Instance}
 	if !c.config.IsOffline() { // the election needs access to etcd
-		e = c.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isFit, CutOff: c.isCutOff, Due: c.overdueTurns, Taken: func(string) {}})
+		e = c.o.Elect(c.config, Candidate{
+			Idle: c.isIdle, Fit: c.isEligible, CutOff: c.isCutOff, Due: c.overdueTurns, Taken: func(string) {},
+		})
 	}
 
 	c.mu.Lock()

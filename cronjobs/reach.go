@@ -122,7 +122,7 @@ func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 	if isRepaired || c.sawCommonFailureEnd() {
 		// The cause of this instance's failed snapshots is gone.
 		c.failingSince = time.Time{}
-		c.unfitUntil = time.Time{}
+		c.ineligibleUntil = time.Time{}
 	}
 
 	c.impaired.update(hasFailed, now)
@@ -147,13 +147,13 @@ func (c *cluster) sawCommonFailureEnd() bool {
 	return hasEnded
 }
 
-// isFit reports whether this instance is expected to save backups to all stores. An unfit instance leaves the cluster
+// isEligible reports whether this instance is expected to save backups to all stores. An ineligible instance leaves the cluster
 // to another instance, because the cause may be local, such as a broken mount.
-func (c *cluster) isFit() bool {
+func (c *cluster) isEligible() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.o.Now()
-	return c.observed.Departure() == nil && !now.Before(c.unfitUntil) && !c.impaired.disqualifies(c.isActive, now)
+	return c.observed.Departure() == nil && !now.Before(c.ineligibleUntil) && !c.impaired.disqualifies(c.isActive, now)
 }
 
 // isCutOff reports whether this instance reaches no member, or no store.

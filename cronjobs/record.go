@@ -136,33 +136,33 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 	j.setLast(r)
 	j.clusterID = c.observed.ID
 	if r.Job == jobname.Snapshot {
-		c.updateFitness(r.Passed)
+		c.updateEligibility(r.Passed)
 	}
 	return before, failing
 }
 
 const (
-	// unfitAfter is how long snapshots must keep failing before another instance should take over. A single failure can
+	// ineligibleAfter is how long snapshots must keep failing before another instance should take over. A single failure can
 	// have any cause. Several failures within seconds also prove little: the host may be cut off and about to lose the
 	// lock.
-	unfitAfter = 30 * time.Second
+	ineligibleAfter = 30 * time.Second
 
-	// unfitFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
+	// ineligibleFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
 	// the interval of most schedules.
-	unfitFor = 24 * time.Hour
+	ineligibleFor = 24 * time.Hour
 )
 
-// updateFitness uses the result of a snapshot run to decide whether this instance is fit to take backups. c.mu must be held.
-func (c *cluster) updateFitness(passed bool) {
+// updateEligibility uses the result of a snapshot run to decide whether this instance may stay active. c.mu must be held.
+func (c *cluster) updateEligibility(passed bool) {
 	now := c.o.Now()
 	switch {
 	case passed:
 		c.failingSince = time.Time{}
-		c.unfitUntil = time.Time{}
+		c.ineligibleUntil = time.Time{}
 	case c.failingSince.IsZero():
 		c.failingSince = now
-	case now.Sub(c.failingSince) >= unfitAfter:
-		c.unfitUntil = now.Add(unfitFor)
+	case now.Sub(c.failingSince) >= ineligibleAfter:
+		c.ineligibleUntil = now.Add(ineligibleFor)
 	}
 }
 

@@ -94,7 +94,7 @@ func (o *Observation) whyUnhealthy(m *Member) string {
 		return "its etcd is running and waiting for data from the leader"
 	case m.Err != nil:
 		return m.Err.Error()
-	case !m.CaughtUp && o.Lag(m) >= lagGrain:
+	case !m.CaughtUp && o.Lag(m) >= lagResolution:
 		return fmt.Sprintf("it is about %d entries behind the leader", roundDown(o.Lag(m)))
 	}
 	return "it has not caught up yet"

@@ -111,8 +111,8 @@ func (o *Observation) removalStep(m *Member, stays func(*Member) bool) Step {
 // Lag and latency are rounded down to these units before members are compared. Smaller differences are noise, such as a
 // write in progress or a late packet, and must not change a plan.
 const (
-	lagGrain     = 1000 // in raft log entries
-	latencyGrain = 5 * time.Millisecond
+	lagResolution     = 1000 // in raft log entries
+	latencyResolution = 5 * time.Millisecond
 )
 
 // healthiest returns the best voter to lead instead of the current leader, or nil if no other voter is healthy. It
@@ -132,9 +132,9 @@ func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 	return slices.MinFunc(voters, func(a, b *Member) int {
 		return cmp.Or(
 			trueFirst(stays(a), stays(b)),
-			cmp.Compare(o.Lag(a)/lagGrain, o.Lag(b)/lagGrain),
+			cmp.Compare(o.Lag(a)/lagResolution, o.Lag(b)/lagResolution),
 			trueFirst(sameURLs(a.PeerURLs, o.nextLeader), sameURLs(b.PeerURLs, o.nextLeader)),
-			cmp.Compare(a.Latency/latencyGrain, b.Latency/latencyGrain),
+			cmp.Compare(a.Latency/latencyResolution, b.Latency/latencyResolution),
 			trueFirst(a.Zone != "", b.Zone != ""),
 		)
 	})

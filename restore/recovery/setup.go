@@ -195,8 +195,8 @@ func (v *View) isUnmarked(h *Host) bool {
 	}
 
 	// A certificate that is embedded in kubelet's kubeconfig indicates that an interrupted run has set up the host.
-	isSetUpAnew := v.targetOf(h) != nil || v.hasDone(SetUpAPIServer) || h.Kubeadm.Embedded
-	return isSetUpAnew || v.hasRestored(new(v.source()))
+	isReinstalled := v.targetOf(h) != nil || v.hasDone(SetUpAPIServer) || h.Kubeadm.Embedded
+	return isReinstalled || v.hasRestored(new(v.source()))
 }
 
 // mark returns the commands that annotate, taint and label the host's Node. The label is set last. If the step is interrupted,

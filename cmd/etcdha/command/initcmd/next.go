@@ -65,8 +65,8 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 }
 
 // printStart prints the command that starts the service on all nodes, or the last steps if nothing is left to start.
-func (s *setup) printStart(others []string, isUpHere, isUnguarded bool) {
-	if isUpHere && len(others) == 0 {
+func (s *setup) printStart(others []string, isRunningLocally, isUnguarded bool) {
+	if isRunningLocally && len(others) == 0 {
 		s.printLastSteps(isUnguarded)
 		return
 	}
