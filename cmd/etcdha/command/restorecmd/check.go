@@ -92,7 +92,9 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 // refuseOwn refuses a backup that was taken from the restored cluster itself. Once such a backup exists, "latest" no
 // longer names the backup that was restored. An explicit ID is allowed, because a cluster that etcdctl restored with
 // the old token can look like the old cluster.
-func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, arg string, src *source.Source, restored *check.Cluster) error {
+func (o *restoreCheckOptions) refuseOwn(
+	ctx context.Context, c *cmdline.Call, arg string, src *source.Source, restored *check.Cluster,
+) error {
 	if src.Backup == nil || strings.HasPrefix(src.Backup.ID, arg) || restored.Status == nil {
 		return nil
 	}

@@ -54,7 +54,9 @@ func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 }
 
 // localMember returns the voter selected by --name or, without that flag, the voter with a peer URL on this host.
-func (o *restoreOptions) localMember(ctx context.Context, c *cmdline.Call, voters []membership.TargetMember) (membership.TargetMember, error) {
+func (o *restoreOptions) localMember(
+	ctx context.Context, c *cmdline.Call, voters []membership.TargetMember,
+) (membership.TargetMember, error) {
 	byName := c.IsTyped("name")
 	var own []string
 	if !byName {
