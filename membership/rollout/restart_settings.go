@@ -139,7 +139,7 @@ func (r *Restarts) disarm(ctx context.Context) error {
 	}
 
 	for _, m := range r.seen.Listed() {
-		if m.Status == nil || m.Status.Full() {
+		if !hasRoom(m) {
 			r.leaveToUser("the NOSPACE alarm stays until %s has room, too", m.Label())
 			return nil
 		}

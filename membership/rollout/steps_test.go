@@ -40,6 +40,7 @@ func TestPlannedStepsAreThePrintedSteps(t *testing.T) {
 		"replace this host":   {cluster: three, line: "replace m1 m4"},
 		"replace a dead node": {cluster: oneDead, isStacked: true, line: "replace m3 m4 --control-plane --gone=m3"},
 		"end an alarm":        {cluster: "m1 leader\nm2 nospace\nm3", line: setQuota},
+		"leave an alarm":      {cluster: "m1 leader nospace db=2GiB\nm2 db=2GiB\nm3 db=2GiB", isStacked: true, line: setQuota + " m2 m3"},
 	}
 	maps.Copy(dramas, changes)
 	maps.Copy(dramas, restarts)
