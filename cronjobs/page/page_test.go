@@ -29,7 +29,7 @@ func TestVerdictComesFirst(t *testing.T) {
 			}
 			headline := v.Headline
 			if len(v.Causes) > 0 {
-				headline = v.Causes[0].Brief
+				headline = v.MainCause().Brief
 			}
 			if got := text(first(verdict, class("headline"))); got != v.Level.String()+" "+headline {
 				t.Errorf("it is headed %q, want %s %q", got, v.Level, headline)
@@ -63,6 +63,19 @@ func facts(d *document) map[string]string {
 		facts[text(e)] = strings.TrimPrefix(text(e.Parent), text(e)+" ")
 	}
 	return facts
+}
+
+func TestUnfinishedWorkDoesNotHideADeadMember(t *testing.T) {
+	c := statustest.In("store new", "production")
+	c.Findings = []status.Finding{
+		{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer"},
+		{Severity: "warning", Code: "change-unfinished", Involves: "m3,m4", Text: "a change has not finished"},
+	}
+
+	d := get(t, statustest.Fleet(c), "/")
+	if got := text(first(d.region("production"), class("headline"))); !strings.Contains(got, "m2") {
+		t.Errorf("the headline is %q", got)
+	}
 }
 
 // The facts at the top of the page: the newest backup, the last proof, and the members that can be lost.

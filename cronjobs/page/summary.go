@@ -30,7 +30,7 @@ type summary struct {
 // Headline returns one short sentence about the cluster's worst problem, or about its state if it has no problems.
 func (s summary) Headline() string {
 	if len(s.Verdict.Causes) > 0 {
-		return s.Verdict.Causes[0].Brief
+		return s.Verdict.MainCause().Brief
 	}
 	return s.Verdict.Headline
 }

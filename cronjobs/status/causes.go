@@ -82,15 +82,17 @@ func (j *judgement) causes() (all []Cause) {
 	return all
 }
 
-// headline returns the summary of the first cause. If a cause of the same level says that a member is down, headline
-// prefers that cause, because some users read only the headline.
-func headline(causes []Cause) string {
-	for _, c := range causes {
-		if c.Level == causes[0].Level && c.Kind == finding.MemberDown {
-			return c.Summary
+// MainCause returns the cause that a headline names. The verdict must have at least one cause.
+//
+// The main cause is usually the first one. A member that is down takes precedence over other causes of the same level,
+// because some users read only the headline.
+func (v Verdict) MainCause() Cause {
+	for _, c := range v.Causes {
+		if c.Level == v.Level && c.Kind == finding.MemberDown {
+			return c
 		}
 	}
-	return causes[0].Summary
+	return v.Causes[0]
 }
 
 func (t topic) fact(r Reason) finding.Fact {

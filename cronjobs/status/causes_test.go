@@ -38,6 +38,16 @@ func TestStoresThatFailAfterARecoveryAreTheOnlyCause(t *testing.T) {
 	}
 }
 
+func TestOneFailedStoreMayHaveTheFirstBackupAfterARecovery(t *testing.T) {
+	c := statustest.In("created again", "production")
+	c.Stores[0].Err = "connection refused"
+
+	v := status.Judge(c, statustest.Now)
+	if len(v.Causes) != 1 || !strings.Contains(v.Headline, c.Stores[0].Name) {
+		t.Errorf("the causes are %+v", v.Causes)
+	}
+}
+
 func TestMissingBackupsInADirectoryLeadToTheActiveHost(t *testing.T) {
 	c := statustest.In("created again", "production")
 	c.Active, c.Here = "cp2", false
@@ -62,5 +72,15 @@ func TestAFullDBLeadsToTheRemedyOfTheInstaller(t *testing.T) {
 	reasons := status.Judge(c, statustest.Now).Reasons
 	if !slices.ContainsFunc(reasons, func(r status.Reason) bool { return r.Hint == c.Remedies.NearQuota }) {
 		t.Errorf("the reasons are %+v", reasons)
+	}
+}
+
+func TestAnExpiredCertificateLeadsToTheRemedyOfTheInstaller(t *testing.T) {
+	c := statustest.In("store new", "production")
+	c.Certificates = []status.Certificate{{Name: "client", Expires: statustest.Now.AddDate(0, 0, -1)}}
+	c.Remedies.Renew = "run the playbook of Kubespray"
+
+	if hint := status.Judge(c, statustest.Now).MainCause().Hint; !strings.HasPrefix(hint, c.Remedies.Renew) {
+		t.Errorf("the hint is %q", hint)
 	}
 }

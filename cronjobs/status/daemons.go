@@ -63,8 +63,7 @@ func (c *Cluster) KnownDaemons() Daemons {
 //
 // It adds nothing while a member is down or a store fails. These problems explain missing daemons, and have their own reasons.
 func (j *judgement) checkDaemons() {
-	isExplained := slices.ContainsFunc(j.Members, func(m Member) bool { return !m.Healthy }) ||
-		slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Err != "" })
+	isExplained := slices.ContainsFunc(j.Members, func(m Member) bool { return !m.Healthy }) || j.anyStoreFails()
 	if isExplained || j.voterCount() < 2 || !j.InSight(j.now) {
 		return
 	}

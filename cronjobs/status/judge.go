@@ -101,7 +101,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	}
 
 	v.Level = causes[0].Level
-	v.Headline = headline(causes)
+	v.Headline = v.MainCause().Summary
 	return v
 }
 

@@ -317,6 +317,11 @@ func (j *judgement) anyStoreWasRead() bool {
 	return false
 }
 
+// anyStoreFails reports whether the last read of at least one store failed.
+func (j *judgement) anyStoreFails() bool {
+	return slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Err != "" })
+}
+
 // allStoresFail reports whether the last read of every store failed.
 func (j *judgement) allStoresFail() bool {
 	for _, s := range j.Stores {

@@ -64,8 +64,8 @@ func (j *judgement) checkBackupAge() {
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
 		j.add(Danger, hint, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
 		j.setBrief("the newest backup is damaged")
-	case j.Unsaved() && j.allStoresFail(): // a backup may have arrived since the last read
-		j.add(Danger, testStoreHint, "no backup of this cluster was seen before the stores became unreadable")
+	case j.Unsaved() && j.anyStoreFails(): // a backup may have arrived in that store since the last read
+		j.add(Danger, testStoreHint, "no backup of this cluster was seen in any readable store")
 		j.setBrief("no backup of this cluster was seen")
 		j.setTopic(finding.BackupsUnknown)
 	case j.Unsaved():
@@ -99,5 +99,6 @@ func (j *judgement) otherHostHint() string {
 	if !hasOtherWriter || hasBucket {
 		return ""
 	}
-	return "unless the hosts share the store's directory, only " + j.Active + " has the newest backups; run there: etcdha status"
+	return "unless the hosts share the store's directory, only " + j.Active + " has the newest backups\n" +
+		"if this host is not " + j.Active + ", check there: etcdha status"
 }
