@@ -71,8 +71,8 @@ func Group(facts []Fact) []Cause {
 	return causes
 }
 
-// nameObstacles adds a note to the warning about an unfinished change or restart, for each member that is down for an
-// unrelated reason. etcdha may refuse to continue the work until those members are back.
+// nameObstacles adds a note to the warning about an unfinished change or restart, for each member that is down and has a
+// warning of its own. etcdha may refuse to continue the work until those members are back.
 func nameObstacles(causes []Cause) {
 	for i := range causes {
 		work := &causes[i]
@@ -83,10 +83,19 @@ func nameObstacles(causes []Cause) {
 
 		for _, other := range causes[i+1:] {
 			if other.Code == MemberDown {
-				work.Details = append(work.Details, "bring back "+strings.Join(other.Subjects, ",")+" first, if you can: see below")
+				work.Details = append(work.Details, work.obstacleNote(strings.Join(other.Subjects, ",")))
 			}
 		}
 	}
+}
+
+// obstacleNote returns the advice of unfinished work about a member that is down.
+func (c *Cause) obstacleNote(member string) string {
+	// Only a member's own host records that a restart has stopped the member.
+	if c.Code == RestartUnfinished && len(c.Subjects) == 0 {
+		return "the restart may have stopped " + member + "; in that case, continuing brings it back"
+	}
+	return "bring back " + member + " first, if you can"
 }
 
 func newCause(f Fact, index int) Cause {

@@ -62,3 +62,20 @@ func TestGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceOfUnfinishedWorkAboutADeadMember(t *testing.T) {
+	down := Fact{Code: MemberDown, Subjects: []string{"c"}, Weight: Warning}
+
+	for _, test := range []struct{ code, subjects, want string }{
+		{ChangeUnfinished, "a,b", "bring back c"},
+		{RestartUnfinished, "b", "bring back c"},
+		{RestartUnfinished, "", "may have stopped c"},
+	} {
+		work := Fact{Code: test.code, Subjects: Subjects(test.subjects), Weight: Warning}
+
+		details := Group([]Fact{down, work})[0].Details
+		if len(details) != 1 || !strings.Contains(details[0], test.want) {
+			t.Errorf("%s of %q: got %q, want %q", test.code, test.subjects, details, test.want)
+		}
+	}
+}
