@@ -171,8 +171,8 @@ func (o *observation) needsKubelets(r *Result) {
 	}
 }
 
-// usesOwnServer reports whether c is one of the [localClients] and uses the apiserver of its own node. The argument is
-// the host of the only apiserver that c can reach.
+// usesOwnServer reports whether c is one of the [localClients] and uses the apiserver of its own node. The parameter "at"
+// is the host of the only apiserver that c can reach.
 func (c client) usesOwnServer(at string) bool {
 	return at == c.node && slices.Contains(localClients, c.name)
 }

@@ -151,13 +151,15 @@ func (o *observation) findLost() *status.Lost {
 	return status.FindLost(&c.Observation, c.Stores)
 }
 
-// expectedBackup returns the time since which a backup should have been taken. Without a schedule, backups are expected daily.
+// expectedBackup returns the point in time after which at least one backup should have been taken. Without a schedule,
+// backups are expected daily.
 func (o *observation) expectedBackup() time.Time {
 	return cmp.Or(o.expected[jobname.Snapshot], o.at.Add(-maxBackupLag))
 }
 
-// judgeProven returns a check that backups are regularly verified or rehearsed. If job has a schedule, the check fails
-// when the job is overdue. Otherwise, it fails when the newest verified or rehearsed backup is older than limit.
+// judgeProven returns a function that checks whether backups are regularly verified or rehearsed. If the given job has a
+// schedule, the check fails when the job is overdue. Otherwise, it fails when the newest verified or rehearsed backup is
+// older than the given limit.
 func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Duration, remedy string) func(*observation, *Result) {
 	return func(o *observation, r *Result) {
 		if !o.hasBackups(r) {

@@ -71,8 +71,8 @@ func judgeEndpoint(o *observation, r *Result) {
 			"no apiserver is responding at %s (from %s): %v", e.address,
 			e.source, e.err).on(e.address)
 	case reachable < 2 || e.servers >= reachable:
-	// A single certificate is usually inconclusive. The exception is an address on a host without an apiserver, which
-	// must be a load balancer.
+	// If all connections showed the same certificate, the number of apiservers behind the address is usually unknown. The
+	// exception is an address on a host that runs no apiserver, because that address must belong to a load balancer.
 	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""):
 		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
 			"IP, with a load balancer that has only one backend, or with a load balancer that terminates TLS", e.dialed, e.address)

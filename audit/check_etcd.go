@@ -282,7 +282,7 @@ func judgeServers(o *observation, r *Result) {
 			Current: current, Members: members, Addresses: o.addressesOf(c.node), Secure: secure, Answers: o.loopbackMembers(c.node),
 		})
 
-		var unmatched []string // URLs in --etcd-servers that Choose left out
+		var unmatched []string // URLs in --etcd-servers that are left out of the chosen server list
 		for _, url := range current {
 			if slices.ContainsFunc(choice.LeftOut, func(l apiserver.LeftOut) bool { return l.What == url }) {
 				unmatched = append(unmatched, url)

@@ -50,8 +50,8 @@ func judgeCertificateNames(o *observation, r *Result) {
 	}
 }
 
-// judgeName checks that the certificate of p is valid for host. user is an optional suffix for the finding, which names
-// the client that uses this address.
+// judgeName checks that the certificate of p is valid for the given host. The parameter "user" names the client that
+// connects to this host. It is appended to the text of the finding, and may be empty.
 func (p port) judgeName(o *observation, r *Result, host, user string) {
 	names := "serverCertSANs"
 	file := "server"

@@ -41,8 +41,8 @@ func judgeKeys(o *observation, r *Result) {
 	}
 }
 
-// judgeKeptFiles checks that a backup outside of this host includes the keys of the control plane.
-// The audit cannot see other copies, so the operator has to confirm them.
+// judgeKeptFiles checks that a backup outside of this host includes the key files of the control plane. The audit cannot
+// see copies of these files that are kept elsewhere, so the operator has to confirm that such copies exist.
 func judgeKeptFiles(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.hasKeys && !s.directory }) {
 		return

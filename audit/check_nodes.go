@@ -281,7 +281,8 @@ func countAlike(components []component, c component) (n int) {
 	return n
 }
 
-// differences describes each flag whose value differs between the two components, in the form "--v=4 (2 there)".
+// differences describes each flag whose value differs between the two components. For example, "--v=4 (2 there)" means
+// that c has --v=4 and the usual component has --v=2.
 func differences(c, usual component) (found []string) {
 	own := settings(c)
 	theirs := settings(usual)

@@ -6,10 +6,11 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// judgeScheduled checks that something takes backups regularly. If it finds no schedule, the verdict is not checked,
+// judgeScheduled checks that something takes backups regularly. If it finds no schedule, the verdict is [NotChecked],
 // because a schedule may exist on another host.
 //
-// A DaemonSet without a ready Pod always causes a warning. Its job records in the store may date from before it lost its Pods.
+// An etcdha DaemonSet without a ready Pod causes a warning even if the store has records of backup jobs. Those records
+// may date from before the DaemonSet lost its Pods.
 func judgeScheduled(o *observation, r *Result) {
 	for _, reason := range status.JudgeDaemons(*o.cluster(o.stores), o.at) {
 		r.warn(reason.Hint, "%s", reason.Text)

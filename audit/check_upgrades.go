@@ -128,7 +128,7 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		wasPromoted := isStale && slices.ContainsFunc(o.inDatabase.members, func(m snapshot.StoredMember) bool { return m.ID == stored.ID })
 		switch {
-		case i < 0 && wasPromoted: // the entry was stale only because of its learner role
+		case i < 0 && wasPromoted: // the entry was stale because the member was promoted, not because it was removed
 		case i < 0:
 			report(remedy,
 				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member "+

@@ -40,7 +40,8 @@ func judgeWebhooks(o *observation, r *Result) {
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.problem)
 		if !w.all {
-			// Nodes and leases can still be updated, so keep this finding from explaining findings about hosts.
+			// This webhook reviews only some resources, so Nodes and leases can still be updated. Limit the finding to
+			// the webhook's configuration, so that it is not taken for the cause of findings about hosts.
 			f.on(w.config)
 		}
 	}

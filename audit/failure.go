@@ -142,7 +142,8 @@ func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
 	return pause, assumed
 }
 
-// etcdServers counts the entries in an apiserver's --etcd-servers. It returns the number on lost hosts, and the total.
+// etcdServers counts the entries in an apiserver's --etcd-servers. It returns how many of them point to lost hosts, and
+// how many there are in total.
 func (f *failure) etcdServers(c *component) (lost, all int) {
 	if c == nil {
 		return 0, 0
@@ -285,7 +286,8 @@ func (f *failure) electedCost(part, name string) Cost {
 	return c
 }
 
-// estimateTakeover records in c whether another instance takes over the lease from its lost holder, and how soon.
+// estimateTakeover assumes that the holder of lease l is lost. It records in c whether another instance takes over the
+// lease, and how soon.
 func (f *failure) estimateTakeover(c *Cost, l *lease) {
 	var first time.Duration
 	unseen := false // true if a host may run an instance whose settings were not read

@@ -57,8 +57,8 @@ func (o *observation) adapt(r *Result) {
 	}
 }
 
-// renewal returns instructions for renewing a certificate other than a CA. If an installer runs etcd, it renews all
-// such certificates, so its instructions replace the usual ones.
+// renewal returns instructions for renewing a certificate other than a CA. An installer that runs etcd renews all such
+// certificates. In that case, renewal returns the installer's instructions instead of the usual ones.
 func (o *observation) renewal(usual string) string {
 	if o.isManaged() {
 		return o.commands().Renewal()

@@ -30,8 +30,9 @@ type Options struct {
 
 	Stores []Store // the stores that hold the cluster's backups
 
-	// Expected maps the daemon's snapshot, verify and rehearse jobs to the time since which each should have run. See
-	// the Expected field of [status.Job]. For a job without an entry, the audit uses a fixed age limit.
+	// Expected has an entry for each of the daemon's snapshot, verify and rehearse jobs. The value is the point in time
+	// after which the job should have run at least once; see the Expected field of [status.Job]. For a job without an
+	// entry, the audit uses a fixed age limit.
 	Expected map[jobname.Name]time.Time
 
 	Only []string          // ids of the checks to run; empty means all checks

@@ -99,8 +99,8 @@ func (o *observation) observeMembers(ctx context.Context, options Options) error
 	slices.SortStableFunc(o.etcd.Members, func(a, b membership.Member) int { return strings.Compare(a.Label(), b.Label()) })
 
 	if o.etcd.Alarmed(membership.Corrupt) {
-		// Compare the hashes, because the alarm may name a healthy member. Only etcd's root user may request hashes. If
-		// that fails, the alarm is still reported.
+		// Compare the hashes of the members' data, because the alarm may name a healthy member. Only etcd's root user may
+		// request hashes. If the request fails, the alarm is still reported.
 		_, _ = membership.AgreeHash(ctx, options.Etcd, o.etcd)
 	}
 

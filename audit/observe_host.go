@@ -313,8 +313,8 @@ func (o *observation) identifyHost() node {
 	return self
 }
 
-// findSharedAddress returns the first kubeconfig address that does not belong to a single host, or nil. It returns nil
-// if the nodes are unknown, because host addresses cannot be recognized then.
+// findSharedAddress returns the first server address in the clients' kubeconfigs that does not belong to a single host,
+// or nil. It also returns nil if the nodes are unknown, because it then cannot tell which addresses belong to hosts.
 func (o *observation) findSharedAddress() *endpoint {
 	if len(o.nodes) == 0 {
 		return nil

@@ -144,10 +144,10 @@ func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, *
 	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }), own, nil
 }
 
-// proveNewest returns the newest backup that is trusted, ordinary and undamaged, or nil.
+// proveNewest returns the newest backup that is trusted, undamaged and not an emergency backup, or nil.
 //
-// It also records in seen how well the backups have been verified. It reads reports only until it has found the newest
-// verified and the newest rehearsed backup.
+// It also records in the slice "seen" how well each backup has been verified. It stops reading the backups' reports once
+// it has found the newest verified and the newest rehearsed backup.
 func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backup, seen []status.Backup) (*snapshot.Backup, error) {
 	var newest *snapshot.Backup
 	best := status.Failed

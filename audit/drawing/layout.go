@@ -12,7 +12,7 @@ const (
 	groupHead = 30 // height reserved for the title of a group
 	groupFoot = 20 // height reserved for the "if the zone fails" line
 
-	column = cardWidth + 2*padding + gap // distance from one card's left edge to the next, also across groups
+	column = cardWidth + 2*padding + gap // horizontal offset from one card to the next, even if they are in different groups
 )
 
 // group is a row of hosts in the same zone. A large zone has several rows.
