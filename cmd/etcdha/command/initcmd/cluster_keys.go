@@ -38,7 +38,8 @@ func keptPresets(ctx context.Context, own *etcdflags.Setup, cluster *snapshot.Cl
 	})
 }
 
-// keptOfUnit returns the files of a kube-apiserver that systemd runs for the cluster, quoted for the configuration.
+// keptOfUnit returns the files to back up for this host's kube-apiserver, if systemd runs that apiserver and it uses the
+// given cluster. The paths are quoted for use in the configuration file.
 func keptOfUnit(ctx context.Context, cluster *snapshot.Cluster) (quoted []string) {
 	f := host.FindAPIServer()
 	if f == nil || f.Form == etcdservers.StaticPod || controlplane.CheckUses(ctx, f, cluster.ID, option.EndpointsOf(cluster)) != nil {
@@ -56,7 +57,7 @@ func missingKeys(c config.Cluster) string {
 	return clusterkeys.Set(keptFiles(c).Keys()).Lacks()
 }
 
-// keptFiles returns the files of this host that a backup of a cluster would keep now.
+// keptFiles returns the files of this host that a backup of cluster c would include if it were taken now.
 func keptFiles(c config.Cluster) *snapshot.Files {
 	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the test backup reports a read error
 	return cmp.Or(files, new(snapshot.Files))
@@ -86,7 +87,7 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool
 	return lacksFiles
 }
 
-// unlisted names the files of this host's kube-apiserver that a configuration does not keep.
+// unlisted names the files of this host's kube-apiserver that the configuration of cluster c does not include in backups.
 func unlisted(c config.Cluster) string {
 	var all []string
 	if f := host.FindAPIServer(); f != nil && f.Form == etcdservers.StaticPod {
@@ -112,8 +113,8 @@ func apiServersOf(ctx context.Context, c config.Cluster) (all []string) {
 	return all
 }
 
-// withKeys filters hosts down to control-plane nodes if the configuration backs up control-plane files. own is this
-// host's peer address.
+// withKeys returns only the control-plane nodes among the given hosts, if the configuration backs up control-plane files.
+// Otherwise, it returns all hosts. The parameter "own" is this host's peer address.
 func withKeys(ctx context.Context, c config.Cluster, own string, hosts []string) []string {
 	nodes := apiServersOf(ctx, c)
 	isNode := func(name string) bool { return host.IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), nodes) }

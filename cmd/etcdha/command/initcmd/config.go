@@ -242,7 +242,7 @@ func (set *settings) setConnection(etcd etcdclient.Config) {
 	set.Plain = slices.ContainsFunc(etcd.Endpoints, host.IsNotHTTPS)
 }
 
-// withScheme returns an endpoint of a connection as a URL.
+// withScheme returns an endpoint as a URL. If the endpoint has no scheme, the TLS settings decide between http and https.
 func withScheme(etcd etcdclient.Config, endpoint string) string {
 	switch {
 	case strings.Contains(endpoint, "://"):

@@ -147,7 +147,8 @@ func (s *setup) printInstallation(ctx context.Context) error {
 
 // printUnfinished prints the work that other commands have left unfinished on this host and in the configured clusters.
 func (s *setup) printUnfinished(ctx context.Context, f *config.File) {
-	// During a join, the host's lock belongs to the init that set up this host, so it does not indicate other work.
+	// In the join step, this host is locked by the init command that is setting it up from another host. That lock is
+	// therefore not a sign of unfinished work.
 	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now()))
 	for _, c := range f.Clusters {
 		askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*struct{}, error) {

@@ -226,7 +226,7 @@ func (s *setup) keepConfig() error {
 	return nil
 }
 
-// pingURLs returns the dead man's switches of all jobs.
+// pingURLs returns the ping URLs of all jobs. Each is a dead man's switch: a service that alerts if the pings stop.
 func pingURLs(f *config.File) (urls []string) {
 	for _, c := range f.Clusters {
 		for _, job := range c.Jobs {
@@ -238,7 +238,8 @@ func pingURLs(f *config.File) (urls []string) {
 	return urls
 }
 
-// hasTypedEndpoint reports whether a cluster has one of the --endpoints, which may lack their schemes.
+// hasTypedEndpoint reports whether cluster c has one of the endpoints typed after --endpoints. A typed endpoint also
+// matches without its URL scheme.
 func (s *setup) hasTypedEndpoint(c config.Cluster) bool {
 	typed := cmdline.SplitLists(s.Typed["endpoints"]...)
 	return slices.ContainsFunc(c.Endpoints, func(url string) bool {
@@ -256,7 +257,7 @@ func (s *setup) finish(ctx context.Context) error {
 	if len(s.namedHosts()) > 0 {
 		err = s.setUpHosts(ctx, f)
 	}
-	if !isReused { // the init that ran the proof has already printed the reminders
+	if !isReused { // if an earlier init tested the configuration, that init has printed the reminders
 		s.printReminders(f)
 	}
 	if err != nil {
@@ -266,7 +267,8 @@ func (s *setup) finish(ctx context.Context) error {
 	return s.printNext(ctx, f)
 }
 
-// proveHost prepares this host's service, and tests the configuration. isReused means that a recent proof was accepted instead.
+// proveHost prepares this host's service, and tests the configuration. isReused is true if the test was skipped because
+// the same installation has passed it recently.
 func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _ error) {
 	f, err := option.ReadConfig(s.config)
 	if err == nil && s.wantsService() {
@@ -291,7 +293,8 @@ func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _
 	return f, isReused, err
 }
 
-// proveAndRead runs the [proof]. It reports whether a recovery could read the test backup, and would find all cluster keys in it.
+// proveAndRead tests the configuration with a [proof], which takes a test backup. It reports whether a recovery could
+// read that backup, and would find all key files of the cluster in it.
 func (s *setup) proveAndRead(ctx context.Context, f *config.File) (bool, error) {
 	checks, err := s.prove(ctx)
 	if err != nil {

@@ -27,8 +27,8 @@ type kept struct {
 const unusableHint = "if a newer version of etcdha took the backup, run init with that version; " +
 	"otherwise write the configuration yourself: docs/daemon.md"
 
-// findKept returns the installation that is saved in the backups. It returns nil if none was saved, or if the keys were
-// replaced since.
+// findKept returns the installation that is saved in the backups. It returns nil if none was saved, or if the encryption
+// keys have been replaced since it was saved.
 func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kept, error) {
 	found, err := installation.Find(backups, key)
 	switch {
@@ -47,8 +47,8 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 // isSigned reports whether only signed backups are used.
 func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
 
-// restoreConfig writes the installation from a backup. The etcd connection and the credentials come from forHost, a
-// configuration generated for this host.
+// restoreConfig writes the files of the etcdha installation that was found in a backup. The etcd connection and the
+// credentials come from forHost instead, which is a configuration generated for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
 	k := set.kept
 	local := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}

@@ -9,10 +9,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// chooseLocal sets the endpoint of this host's member, if that member is among the endpoints.
+// chooseLocal sets set.Local to the endpoint of this host's member, if that member is among the endpoints.
 //
-// All nodes share the configuration, so a loopback URL is preferred. If the member has no loopback URL, the endpoints
-// list all voters, and each daemon finds its own member. Endpoints that the user has given are not changed.
+// All nodes share the configuration, so a loopback URL is preferred: on every node, it reaches that node's own member. If
+// the member has no loopback URL, chooseLocal lists all voters as endpoints, and each daemon finds its own member among
+// them. Endpoints that the user has given are not changed.
 func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapshot.Cluster) {
 	endpoints := set.Etcd.Endpoints
 	if i := slices.IndexFunc(endpoints, etcdclient.OnLoopback); i >= 0 {

@@ -21,7 +21,7 @@ func needsGuard() bool { return host.NeedsGuard(etcdflags.OfHost("/")) }
 
 func (s *setup) warnOfGuard() {
 	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"
-	if s.step == stepJoin { // the final advice covers only the host where init was typed
+	if s.step == stepJoin { // the advice at the end of init covers only the host on which the user ran init
 		detail += "; to prevent that, run there: " + guardMember
 	}
 	console.PrintWarning(s.out, "guard", detail)

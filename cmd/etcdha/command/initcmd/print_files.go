@@ -32,7 +32,7 @@ func keptFilesValue(f *config.File) (string, error) {
 
 	var items []string
 	for _, name := range names {
-		if target, err := filepath.EvalSymlinks(name); err == nil { // a unit can name optional files
+		if target, err := filepath.EvalSymlinks(name); err == nil { // a systemd unit can name files that do not exist
 			items = append(items, fmt.Sprintf("- %q\n", name), fmt.Sprintf("- %q\n", target))
 		}
 	}

@@ -80,7 +80,7 @@ func mostBackups(c config.Cluster, store string, now time.Time) int {
 	keep := c.KeepIn(store)
 	most := keep.Last + keep.Hourly + keep.Daily + keep.Weekly + keep.Monthly + keep.Yearly
 	period := max(keep.Within, keep.Moments)
-	if slices.Contains(c.Capture, store) { // with a change log, one backup covers all of keep.Moments
+	if slices.Contains(c.Capture, store) { // if the store has a change log, a single backup is enough for the period keep.Moments
 		most = most + 1
 		period = keep.Within
 	}

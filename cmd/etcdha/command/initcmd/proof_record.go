@@ -22,7 +22,8 @@ const (
 	// proofRecordFile is the path of the [proofRecord]. A reboot deletes the file, and only root can write it.
 	proofRecordFile = "/run/etcdha-init.proved"
 
-	// proofLifetime is how long a passed proof can be reused. It leaves time to save the recovery key and to set up ssh.
+	// proofLifetime is how long a passed [proof] can be reused by a later init. It leaves the user time to save the
+	// recovery key and to set up ssh between the two runs.
 	proofLifetime = time.Hour
 )
 
@@ -53,8 +54,9 @@ func hasRisk(checks snapshot.Checks) bool {
 	return slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys || c.FilesUnread })
 }
 
-// proveOnce calls prove, unless the command has --hosts and the same installation has just passed. Without --hosts, it
-// always calls prove, because testing is then the command's purpose. isReused means that prove was not called.
+// proveOnce calls prove to test the configuration. It skips the call, and returns true, if the command has --hosts and
+// the same installation has just passed the test. Without --hosts, it always calls prove, because testing is then the
+// command's purpose.
 func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) (isReused bool, _ error) {
 	if len(s.namedHosts()) > 0 && r.isFresh() {
 		s.ok("proof", "passed on this host at %s UTC, with the same settings and files", r.writtenAt().UTC().Format(time.TimeOnly))
@@ -69,8 +71,9 @@ func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error))
 	return false, err
 }
 
-// digestOf identifies an installation: the version of etcdha, the unit, the clusters with their kept files, and the configuration
-// with the files that it names. unit may be nil.
+// digestOf returns a hash that identifies an installation. The hash covers the version of etcdha, the systemd unit, the
+// cluster IDs, the host files that backups include, the configuration, and the files that the configuration names. The
+// unit may be nil.
 func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.Service) string {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%v\n", s.Version)

@@ -98,7 +98,7 @@ func isRecipient(recipient string, encrypted *snapshot.Backup) bool {
 	return one.Add(recipient) == nil && slices.Contains(encrypted.Encryption.Recipients, one.Fingerprints()[0])
 }
 
-// encryptedBackups returns the encrypted backups of the cluster of m, oldest first.
+// encryptedBackups returns the encrypted backups of the cluster that member m belongs to, oldest first.
 func encryptedBackups(ctx context.Context, catalog *snapshot.Catalog, m *snapshot.Member) ([]*snapshot.Backup, error) {
 	all, problems, err := catalog.List(ctx)
 	if err != nil {
@@ -118,7 +118,8 @@ func encryptedBackups(ctx context.Context, catalog *snapshot.Catalog, m *snapsho
 	return slices.DeleteFunc(slices.Clone(all), isUnwanted), nil
 }
 
-// checkKeyOwner refuses a key that another user has put into the working directory, such as /tmp. That user could read every backup.
+// checkKeyOwner refuses a recovery key file that another user has put into the working directory, as can happen in /tmp.
+// That user knows the key, and could read every backup.
 func (s *setup) checkKeyOwner() error {
 	info, err := os.Lstat(s.recoveryKey)
 	if err != nil || s.IsTyped("recovery-key") {

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// newInstaller connects the installer of the service to the flags and the output of this run.
+// newInstaller returns the installer of the etcdha service, set up with the flags and the output of this run of init.
 func (s *setup) newInstaller(program string) *hostservice.Installer {
 	return &hostservice.Installer{
 		Config:  s.config,
@@ -41,7 +41,8 @@ func (s *setup) wantsService() bool {
 	return s.print == "" && s.config == option.DefaultConfig && hostservice.HasSystemd()
 }
 
-// previewTakeover refuses a directory that the service cannot take over, and changes nothing.
+// previewTakeover returns an error if the store directory cannot be handed over to the service's user. It changes
+// nothing.
 func (s *setup) previewTakeover(dir string) error {
 	if !s.wantsService() {
 		return nil
