@@ -98,8 +98,8 @@ func (e retryableError) Unwrap() error { return e.error }
 // joinPause is the delay between attempts to join the cluster.
 const joinPause = 5 * time.Second
 
-// startPauses is the number of checks in which a starting or restarting etcd may be found stopped. The pauses between
-// these checks add up to one minute.
+// startPauses is how many times a join may find etcd stopped while it waits for etcd to start or restart. At one check
+// per [joinPause], that is one minute.
 const startPauses = 12
 
 func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {

@@ -12,8 +12,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// observe returns the state of the cluster and of this host's data. It reads the data last, so that a member seen
-// running is also seen to have data.
+// observe returns the state of the cluster and of this host's data. It reads the data last. Otherwise, a member that
+// starts in between could appear to be running without data.
 func (j *joiner) observe(ctx context.Context) (seen host.Seen, err error) {
 	if j.members == nil {
 		j.members, err = j.step.cluster.Open(ctx, j.Call)
@@ -67,9 +67,9 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 	return nil
 }
 
-// observeCluster observes the cluster that this host's data belongs to. If that cluster has no quorum or only one
-// member, an etcd may have bootstrapped it on an empty disk. In that case, another cluster that has quorum is
-// preferred.
+// observeCluster observes the cluster that this host's data belongs to. If that cluster has no quorum or only one member,
+// it may be a stray cluster that an etcd has bootstrapped on an empty disk. observeCluster then prefers another cluster
+// that has quorum.
 func (j *joiner) observeCluster(ctx context.Context) (*membership.Observation, error) {
 	owner, _ := j.service.Files().Owner() // zero if the host has no data
 	j.members.ID = owner.Cluster

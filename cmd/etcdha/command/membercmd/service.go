@@ -32,8 +32,8 @@ func (r *stepReporter) printService(ctx context.Context, o *membership.Observati
 		members = append(members, etcdclient.Hosts(m.PeerURLs...)...)
 	}
 
-	// Print the instructions only if this host runs or ran a member. Otherwise the service is deployed on the control
-	// plane, and the etcd hosts do not need it.
+	// Print the instructions only if this host runs or ran an etcd member. If it does not, the etcdha service is deployed
+	// on the control-plane nodes, and the etcd hosts do not need it.
 	isLocal := func(name string) bool { return host.IsNamed(ctx, name) }
 	if slices.ContainsFunc(slices.Concat(members, hostsOfSteps(r.taken, quorum.Remove)), isLocal) {
 		printServiceLines(r.Stderr, r.taken, members)

@@ -156,8 +156,8 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 }
 
 // updateNextEndpoints points the suggested next command at the leader after a removal, because the user's endpoint may
-// belong to the removed member. This is unnecessary if root gave no endpoints, because root uses the host's settings,
-// which are already updated.
+// belong to the removed member. This is unnecessary if the user is root and gave no endpoints. The next command then uses
+// this host's settings, which are already updated.
 func (r *stepReporter) updateNextEndpoints(o *membership.Observation) {
 	leader := o.Member(o.Leader)
 	usesHost := !r.IsSet("endpoints") && r.rollout.IsRoot

@@ -95,7 +95,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	registry := m.Client.Registry(m.Endpoints)
 	change := m.Client.Unfinished(ctx, seen)
 	var withdrawn []membership.Finding
-	if len(change) == 0 { // the remedy for an unfinished change also clears the withdrawal marks
+	if len(change) == 0 { // the remedy for an unfinished change also clears any marks for removal
 		withdrawn = controlplane.FindWithdrawn(ctx, registry, seen)
 	}
 
