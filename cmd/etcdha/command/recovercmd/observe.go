@@ -187,7 +187,7 @@ func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 		_, copyErr := newest.Catalog.Copy(ctx, newest.Backup, to.Catalog.Store)
 		err = errors.Join(err, copyErr)
 	}
-	for _, failed := range stores.Failed { // only report the failed stores, because a copy would wait for them again
+	for _, failed := range stores.Failed { // report a failed store without copying to it, because that would wait for it again
 		err = errors.Join(err, failed.Reason)
 	}
 	return err

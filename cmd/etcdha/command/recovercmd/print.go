@@ -189,14 +189,15 @@ type progress struct {
 	result       *result
 	began        time.Time
 
-	// hadWork is set if the recovery had steps to run or had to wait, even before the confirmation prompt.
+	// hadWork is set once the recovery has waited for something, has run a step, or has had a non-empty plan approved.
+	// Unlike hasBegun, it can be set before the user has confirmed anything.
 	hadWork bool
 
 	// hasBegun is set once a non-empty plan has been approved.
 	hasBegun bool
 
-	// mayGiveUp is set while a rollback can still be abandoned: it has at most stopped the apiservers and backed up the
-	// current state.
+	// mayGiveUp is set while a rollback can still be abandoned. That is the case as long as the rollback has done no more
+	// than stop the apiservers and back up the current state.
 	mayGiveUp bool
 
 	mu    sync.Mutex

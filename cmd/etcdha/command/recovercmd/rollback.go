@@ -99,12 +99,12 @@ func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *
 	return awaitCapture(ctx, rollback, v.Backup.Log)
 }
 
-// captureDelay is how long a change can take to reach the store. It assumes the capture interval that "etcdha init"
-// configures for a bucket.
+// captureDelay is how long a change in etcd can take to reach the change log in the store. It assumes that changes are
+// uploaded at the interval that "etcdha init" configures for a bucket.
 const captureDelay = 15 * time.Second
 
-// awaitCapture waits for the change log to catch up if the rollback goes back only a few seconds. The change log is
-// more precise than the history in a backup.
+// awaitCapture waits for the change log in the store to reach the rollback's target time, if that time is only a few
+// seconds ago. The wait is worthwhile because the change log is more precise than the history in a backup.
 func awaitCapture(ctx context.Context, r *recovery.Rollback, log recovery.Log) error {
 	at, isTime := duration.ParseTime(r.At, time.Time{})
 	if !isTime || log.Until.After(at) {
