@@ -90,8 +90,10 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 }
 
 // refuseOwn refuses a backup that was taken from the restored cluster itself. Once such a backup exists, "latest" no
-// longer names the backup that was restored. An explicit ID is allowed, because a cluster that etcdctl restored with
-// the old token can look like the old cluster.
+// longer names the backup that was restored.
+//
+// A backup that the user names by its ID is never refused. If etcdctl restored the cluster with the old cluster token,
+// the restored cluster can look like the old one, and the right backup would be refused.
 func (o *restoreCheckOptions) refuseOwn(
 	ctx context.Context, c *cmdline.Call, arg string, src *source.Source, restored *check.Cluster,
 ) error {

@@ -25,11 +25,12 @@ type followedStores struct {
 	warned      []source.Passed
 }
 
-// reopenShare limits the retries of failed stores to a tenth of the total time. The standby does not advance during a retry.
+// reopenShare limits the time spent on retrying failed stores to a tenth of the total time, because the standby db is not
+// updated during a retry.
 const reopenShare = 10
 
-// choose implements [replay.FollowOptions.Choose]. It keeps following the primary cluster after a restore, but does not
-// switch to another cluster with the same name.
+// choose implements [replay.FollowOptions.Choose]. It keeps following the primary cluster even after that cluster has
+// been restored, but does not switch to another cluster with the same name.
 func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog, string) bool) (n replay.Newest, err error) {
 	if began := cmdline.Now(); f.stores == nil || len(f.stores.Failed) > 0 && began.After(f.reopenAfter) {
 		defer func() { f.reopenAfter = began.Add(reopenShare * cmdline.Now().Sub(began)) }()

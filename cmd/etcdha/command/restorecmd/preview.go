@@ -112,7 +112,8 @@ func openDB(ctx context.Context, src *source.Source, spoolDir string) (*source.O
 }
 
 // openPresent opens the snapshot to compare with: the value of --against, or a new snapshot of the live cluster. If the
-// cluster is down and no endpoints were typed, opened is nil without an error. The caller must call done.
+// cluster is down and the user typed no endpoints, it returns a nil snapshot and no error. The caller must call the
+// returned function to clean up.
 func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (opened *source.Opened, name string, done func(), err error) {
 	if o.preview.against != "" {
 		src, err := o.source.Open(ctx, c, o.preview.against)

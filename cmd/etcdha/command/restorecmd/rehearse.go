@@ -162,8 +162,9 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 	return nil
 }
 
-// showRehearsal prints each stage when it ends. It sets recovered to the time until the
-// snapshot was restored and compared, without the bumped restore and the disasters of a drill.
+// showRehearsal makes the rehearsal print each stage when it ends. It stores in *recovered how long it took to restore
+// the snapshot and compare the data. That time excludes the restore with a bumped revision, and the failures that a drill
+// simulates.
 func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recovered *time.Duration) {
 	start := cmdline.Now()
 	console.Printf(w, "Rehearsing %s with %s\n", src.Name, text.Count(r.Members, "member"))

@@ -222,7 +222,7 @@ func warnOfInstaller(c *cmdline.Call, dataDir string) {
 func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source) error {
 	name := src.Name
 	revision := src.LogRevision()
-	if src.Moment != nil { // only the db itself shows whether it contains the moment
+	if src.Moment != nil { // only reading the db shows whether it contains the requested time or revision
 		cut, err := src.Verify(ctx, "")
 		if err != nil {
 			return err

@@ -108,7 +108,8 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	return err
 }
 
-// repeat returns this command line with its directories, stores and keys. more names further flags to repeat.
+// repeat returns this command line with its data directories and its store, encryption and signing flags. The parameter
+// "more" names further flags to repeat.
 func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, more ...string) string {
 	flags := c.Repeat(more...) + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
 	if c.IsTyped("store") && o.wouldBePlain(newest) {

@@ -19,8 +19,9 @@ type comparedBackup struct {
 	Revision int64     `json:"revision"`
 	Newer    bool      `json:"newer"` // the backup is newer than the directories
 
-	// Behind is the distance between the backup and the directories, in revisions. If no snapshot was made, revisions
-	// that are only in the WAL are not counted.
+	// Behind is the number of revisions by which the backup lags behind the data directories. If Newer is set, it is the
+	// number by which the directories lag behind the backup. If the salvage wrote no snapshot file, revisions that exist
+	// only in the directories' WAL are not counted.
 	Behind int64 `json:"behind"`
 
 	apart   string // the time between the backup and the last WAL write, as text

@@ -19,7 +19,7 @@ type salvageOutput struct {
 
 	Verdict    salvage.Verdict `json:"verdict"`
 	Sources    []string        `json:"sources,omitempty"`
-	Unverified int             `json:"unverified"`         // values without a second copy
+	Unverified int             `json:"unverified"`         // number of values that have no second copy to compare with
 	Doubtful   []string        `json:"doubtful,omitempty"` // keys that were omitted because their values look damaged
 	Missing    [][2]int64      `json:"missing,omitempty"`  // ranges of missing revisions, as first and last
 	Affected   []string        `json:"affected,omitempty"` // keys that the damage is known to affect
@@ -43,8 +43,8 @@ type salvagedFile struct {
 	CertainRevision int64 `json:"certainRevision"` // writes after this revision may be missing, unless the salvage is complete
 	Entries         int   `json:"entries"`         // number of Raft log entries applied
 	Unconfirmed     int   `json:"unconfirmed"`     // applied entries that may never have been acknowledged
-	Refused         int   `json:"refused"`         // requests skipped for a permission that older etcd versions did not check
-	OverQuota       int   `json:"overQuota"`       // nested transactions that only older etcd versions accept over the quota
+	Refused         int   `json:"refused"`         // requests omitted for lack of a permission; older etcd may have accepted them
+	OverQuota       int   `json:"overQuota"`       // nested transactions applied despite a full db, as only older etcd does
 
 	CertainTime time.Time `json:"certainTime,omitzero"`
 }

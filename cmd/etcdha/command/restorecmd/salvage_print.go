@@ -25,8 +25,8 @@ type salvaged struct {
 	at time.Time
 }
 
-// newSalvaged combines a plan and its result. If later writes may be missing, it dates the last certain revision by the
-// Kubernetes Leases in the snapshot file.
+// newSalvaged combines a plan and its result. If writes after some revision may be missing, it estimates when that
+// revision was written, from the Kubernetes Leases in the snapshot file.
 func newSalvaged(ctx context.Context, plan *salvage.Plan, result *salvage.Result, file string) salvaged {
 	s := salvaged{Plan: plan, result: result}
 	if result == nil || plan.Verdict != salvage.Prefix {

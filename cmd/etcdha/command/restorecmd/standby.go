@@ -57,8 +57,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 	return o.storeOrStandby(ctx, c, standby)
 }
 
-// storeOrStandby opens the requested moment in the store. It uses only the standby db if the store is unavailable or
-// has older data.
+// storeOrStandby opens the requested time or revision in the store. If the store is unavailable, or has older data than
+// the standby db, it uses the standby db alone.
 func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
 	store := &o.source.Store
 	alone := source.FromStandby(standby, cmdline.Now)
@@ -113,7 +113,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	return src, nil
 }
 
-// fits reports whether the standby has the moment and the cluster that the user has asked for.
+// fits reports whether the standby db matches the cluster and the point in time that the user has asked for.
 func (o *restoreOptions) fits(c *cmdline.Call, standby *replay.Standby) bool {
 	store := &o.source.Store
 	name, lineage, _ := strings.Cut(store.Cluster, "/")
@@ -122,8 +122,8 @@ func (o *restoreOptions) fits(c *cmdline.Call, standby *replay.Standby) bool {
 	return hasCluster && (!o.moment.IsGiven(c) || o.moment.Revision == standby.Revision)
 }
 
-// checkContinues returns an error if a backup cannot be used in place of the standby. The configuration at a second
-// site may describe a different cluster.
+// checkContinues returns an error if a backup cannot be used in place of the standby db. The check is needed because the
+// configuration file at the standby's site may describe a different cluster.
 func checkContinues(ctx context.Context, src *source.Source, standby *replay.Standby) error {
 	if src == nil || src.Backup == nil {
 		return nil

@@ -199,8 +199,9 @@ func namedCredentials(from *option.Store) string {
 	return from.Settings.File
 }
 
-// unlessTyped returns a flag whose values came from a variable or the configuration, which other hosts may not have. It returns ""
-// if the flag is on the command line, and so repeated anyway.
+// unlessTyped formats a flag with the given values for a command on another host. That host may lack the variable or the
+// configuration that the values came from. unlessTyped returns "" if the user typed the flag, because typed flags are
+// repeated anyway.
 func unlessTyped(c *cmdline.Call, flag string, values ...string) (s string) {
 	if c.IsTyped(flag) {
 		return ""

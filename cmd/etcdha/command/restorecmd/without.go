@@ -124,7 +124,8 @@ func selected(wanted []*leftOut, id objects.ID) bool {
 	return found
 }
 
-// check returns an error unless a name selects exactly one object.
+// check returns an error unless this value of --without matches exactly one object. The value "webhooks" may match any
+// number.
 func (w *leftOut) check() error {
 	switch {
 	case w.what == webhooks || len(w.found) == 1:
