@@ -45,7 +45,7 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 		return nil
 	}
 
-	var accepted []string // the longest result of any store
+	var accepted []string // IDs of the accepted backups, from the store that accepted the most
 	for _, stored := range copies {
 		ids, storeErr := stored.catalog.Accept(ctx, stored.Backup, o.record(c), cmdline.Random)
 		err = errors.Join(err, storeErr)
@@ -71,9 +71,11 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	return nil
 }
 
-// retireOthers makes "latest" refer to the cluster of a trusted backup, in each store that has the backup's lineage.
+// retireOthers makes "latest" refer to the cluster that a trusted backup came from, by marking other clusters of the same
+// name as no longer in use. It does so in each store that has the backup's lineage.
 func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies []storedBackup) (err error) {
-	// Include the stores without a copy of this backup, because a capture saves its backups to only one store.
+	// Also visit the stores that lack this backup. They may still have its lineage, because "snapshot capture" saves its
+	// backups to only one store.
 	if stores := o.source.Stores; stores != nil {
 		for _, s := range stores.Open {
 			hasCopy := slices.ContainsFunc(copies, func(b storedBackup) bool { return b.catalog.Store.String() == s.Catalog.Store.String() })
@@ -86,7 +88,8 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 
 	for _, stored := range copies {
 		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
-			// The hint passes the bare cluster name. In a lineage that the user has typed, "latest" would mean the other cluster.
+			// The hint passes only the cluster name to --cluster, even if the user typed NAME/LINEAGE. Within that
+			// lineage, "latest" would select a backup of the other cluster.
 			return fail.WithHint(err, "if this cluster lacks data, see docs/recover.md. Otherwise save as usual, and accept that backup:\n"+
 				"etcdha snapshot save --cluster %s\netcdha snapshot accept latest --cluster %[1]s", stored.catalog.Cluster)
 		}
@@ -110,10 +113,10 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 	return err
 }
 
-// checkNotTakenOver returns an error if another cluster has taken over the live cluster's lineage in a store. "latest"
-// cannot refer to the live cluster until it has a new backup.
+// checkNotTakenOver returns an error if another cluster has taken over the live cluster's lineage in a store. In that
+// case, "latest" cannot refer to the live cluster until a new backup of the live cluster is saved.
 func checkNotTakenOver(ctx context.Context, catalog *snapshot.Catalog) error {
-	live, err := catalog.WhoseLive(ctx, nil) // RetireOthers reports a store that fails
+	live, err := catalog.WhoseLive(ctx, nil) // an error is ignored here, because RetireOthers reports a failing store
 	if err == nil && live.Lineage == "" && live.NeedsBackup {
 		b := live.Others[slices.IndexFunc(live.Others, func(other snapshot.OtherCluster) bool { return !other.Ended })].Newest
 		return fail.Unsafef("this cluster does not continue backup %s in store %s, which was written by %s: "+
@@ -129,7 +132,8 @@ func (in *content) printIfSuspicious(w io.Writer, flags string) {
 	}
 }
 
-// printSuspicious warns of a backup, and prints what to do. trusted is the last trusted backup, or nil.
+// printSuspicious warns that backup b is suspicious, and prints what to do. The parameter "trusted" is the last trusted
+// backup, or nil.
 func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
 	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. ", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
 	if !b.HasLostKubernetes(trusted) {
@@ -147,7 +151,8 @@ func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
 	console.PrintNext(w, "etcdha recover --dry-run%s", flags)
 }
 
-// warnOfSuspicious logs the warning of printSuspicious. Unlike printed text, it is shown even with --quiet.
+// warnOfSuspicious logs a warning that a backup is suspicious. Log warnings are shown even with --quiet, which hides the
+// output of printSuspicious.
 func warnOfSuspicious(c *cmdline.Call, stored snapshot.Stored, flags string) {
 	b := stored.Backup
 	hint := "if this is expected: etcdha snapshot accept " + b.ID + flags

@@ -148,8 +148,8 @@ func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) 
 	return snapshot.CopyOptions{Recipients: s.Seal.Recipients, SignKey: s.SignKey}, err
 }
 
-// backups returns the backups to copy, each from the first store that has it. unreadable is set if some backups cannot
-// be read in any store.
+// backups returns the backups to copy, each from the first store that has it. The error named unreadable reports the
+// backups for which no store has a readable manifest.
 func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []storedBackup, unreadable, _ error) {
 	if !o.all {
 		if c.Args[0] == source.Now {
@@ -184,7 +184,8 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 	return all, unreadable, nil
 }
 
-// firstCopies returns each backup once, and an error if some have no readable manifest in any store.
+// firstCopies returns each backup once, from the first store that has it. It also returns an error if there are backups
+// for which no store has a readable manifest.
 func firstCopies(stores []source.Store, contents []content) (all []storedBackup, _ error) {
 	seen := make(map[string]bool)
 	var problems []snapshot.Problem

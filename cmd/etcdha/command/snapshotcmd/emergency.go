@@ -14,9 +14,11 @@ import (
 
 // joinBackups makes an emergency backup use the same cluster name and protection as the existing backups in each store.
 //
-// It drops a store where that is impossible. Otherwise, "latest" would find two clusters, or plaintext Secrets would
-// lie next to encrypted backups. lost has the reasons, unless the snapshot also goes to a file and --store was not
-// typed.
+// It drops a store where that is impossible. Saving there would make "latest" find two clusters, or put plaintext Secrets
+// next to encrypted backups.
+//
+// It returns the URLs of the remaining stores, and an error that says why the others were dropped. If the snapshot also
+// goes to a file and --store was not typed, a store that does not match causes only a warning.
 func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, urls []string) (left []string, lost error) {
 	var joined []*snapshot.Catalog
 	for i, catalog := range s.Catalogs {
@@ -114,7 +116,7 @@ func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (s
 		"the store holds backups of: %s; select one with --cluster NAME", strings.Join(all, ", "))
 }
 
-// hasCluster reports whether a store has backups of the cluster with the given id under a name.
+// hasCluster reports whether the backups stored under the given cluster name include any with the given cluster ID.
 func hasCluster(ctx context.Context, catalog *snapshot.Catalog, name string, clusterID uint64) (bool, error) {
 	named := *catalog
 	named.Cluster = name

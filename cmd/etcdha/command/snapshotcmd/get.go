@@ -53,7 +53,8 @@ it is unpacked and verified too.`,
 	}
 }
 
-// unlessObject is the [option.Store.Need] of snapshot get.
+// unlessObject is the [option.Store.Need] of snapshot get. It makes the store optional if the first argument names an
+// object that another tool has stored.
 func unlessObject(c *cmdline.Call) option.Need {
 	if len(c.Args) > 0 && option.IsObject(c.Args[0]) {
 		return option.MayUseStore

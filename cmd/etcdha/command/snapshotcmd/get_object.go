@@ -11,7 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// getObject copies another tool's object to a file. The object is not unpacked, so formats that need another program work too.
+// getObject downloads an object that another backup tool has stored, and writes it to a file. It does not unpack the
+// object, so it also works for formats that only another program can read.
 func getObject(ctx context.Context, c *cmdline.Call, o *getOptions, arg, file string) error {
 	if err := checkOutput(file); err != nil {
 		return err

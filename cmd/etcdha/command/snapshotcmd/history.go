@@ -115,8 +115,8 @@ func withoutDamaged(ctx context.Context, catalog *snapshot.Catalog, backups []*s
 	return slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b == nil }), err
 }
 
-// printLoss prints how much a restore to "now" would lose, if changes were captured. It returns "now" or "latest",
-// whichever is the newest restorable state.
+// printLoss prints how much a restore to "now" would lose, if the stores have a change log. It returns "now" or "latest",
+// whichever names the newest restorable state.
 func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	now, err := stores.Choose(ctx, source.Query{Ref: source.Now})
 	if err != nil {
@@ -177,7 +177,8 @@ func printHistory(w io.Writer, periods []listedPeriod) error {
 	return tab.Flush()
 }
 
-// formatPeriod rounds both ends inwards, so that --at accepts them. A period that contains no full second keeps its fractions.
+// formatPeriod rounds the start of a period up and its end down to whole seconds, so that --at accepts both times. If the
+// period contains no whole-second time, both times keep their fractions.
 func formatPeriod(p snapshot.Period) (since, until string) {
 	if p.Until.Truncate(time.Second).Before(p.Since) {
 		return p.Since.UTC().Format(time.RFC3339Nano), p.Until.UTC().Format(time.RFC3339Nano)

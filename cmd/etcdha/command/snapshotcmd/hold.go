@@ -96,7 +96,8 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	return nil
 }
 
-// where returns " only in STORE, ..." if another store has failed and may also have a copy. Otherwise, it returns "".
+// where returns " only in STORE, ...", with the stores of the given copies, if another store has failed and may also have
+// the backup. Otherwise, it returns "".
 func (o *holdOptions) where(copies []storedBackup) string {
 	if o.source.Stores == nil || len(o.source.Stores.Failed) == 0 {
 		return ""
@@ -151,7 +152,7 @@ func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []stored
 	return all, nil
 }
 
-// backup returns a backup of one store, and its catalog.
+// backup opens the store at the given URL, and returns its catalog and the backup with the given ID.
 func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id string) (*snapshot.Catalog, *snapshot.Backup, error) {
 	catalog, err := o.source.Store.OpenCatalog(ctx, c, url)
 	if err != nil {

@@ -91,7 +91,7 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 	return treemap.SVG(fmt.Sprintf("%s: %s", name, console.Size(u.Size)), tiles)
 }
 
-// typeOf returns the Kubernetes type of a share, or a label for keys outside Kubernetes.
+// typeOf returns the Kubernetes type of the objects that s counts, or a label for etcd keys outside Kubernetes.
 func typeOf(s kubernetes.Share) string { return cmp.Or(s.Type, "(other keys)") }
 
 func printUsage(c *cmdline.Call, u *kubernetes.Usage) {

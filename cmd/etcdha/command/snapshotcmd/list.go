@@ -60,8 +60,9 @@ type listed struct {
 	Stores       []string         `json:"stores,omitempty"` // the stores with a copy, if several stores are listed
 }
 
-// verified returns the column VERIFIED: the time and result of the last verification. The save counts as the first
-// verification. A passed rehearsal counts too, and outranks a later check of only the stored bytes.
+// verified returns the column VERIFIED: the time and result of the last verification. Saving a backup counts as its first
+// verification. A passed rehearsal counts too. It is shown even if a later verification has passed, if that verification
+// checked only the stored bytes.
 func (l listed) verified() string {
 	v := l.Verification
 	r := l.Rehearsal

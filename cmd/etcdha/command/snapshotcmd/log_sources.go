@@ -90,7 +90,8 @@ func (r *logReader) readStore(ctx context.Context) error {
 	return r.addInOrder(ctx, catalog, backups, history, spans)
 }
 
-// addInOrder adds the spans of the change log, and fills the gaps between them from the backups.
+// addInOrder adds the changes in the given spans of the change log. It reads the changes in the gaps between the spans
+// from the backups.
 func (r *logReader) addInOrder(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, h *replay.History, spans []changelog.Span) error {
 	for _, s := range spans {
 		if s.Since.After(r.since) {
@@ -126,7 +127,7 @@ func (r *logReader) addSpan(ctx context.Context, h *replay.History, s changelog.
 	return err
 }
 
-// addBackups adds the backups' revisions that have not been read yet, up to the revision until.
+// addBackups adds the backups' revisions that have not been read yet. The parameter "until" is the last revision to add.
 func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, until int64) error {
 	for _, b := range backups {
 		p := b.Period()
@@ -135,7 +136,7 @@ func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, b
 			continue
 		}
 
-		own := *catalog // the copy shares the keys, so a passphrase is asked for only once
+		own := *catalog // this copy of the catalog shares the private keys, so a passphrase is asked for only once
 		own.Progress = r.Progress("fetch")
 		r.advance(p)
 

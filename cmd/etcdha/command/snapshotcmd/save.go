@@ -247,7 +247,8 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 	console.PrintChecks(w, checks)
 }
 
-// printAfterSave prints how to rehearse the first backup or, without one, the file.
+// printAfterSave prints how to rehearse a restore of the backup in the first store that received it. If no store received
+// it, the suggested command rehearses the snapshot file instead.
 func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) {
 	first := slices.IndexFunc(saved.Stores, func(stored snapshot.Stored) bool { return stored.Err == nil })
 	if first < 0 {

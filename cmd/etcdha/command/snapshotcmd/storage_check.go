@@ -85,7 +85,7 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 	return nil
 }
 
-// url returns the argument, or else the store of the flags.
+// url returns the URL of the store to check: the command's argument, or else the store that the flags select.
 func (o *storageCheckOptions) url(c *cmdline.Call) (string, error) {
 	if len(c.Args) == 1 && !cmdline.IsBlank(c.Args[0]) && !o.store.IsTyped(c) {
 		return c.Args[0], nil
