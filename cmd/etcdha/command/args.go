@@ -135,7 +135,8 @@ func missingValue(command, flag string) error {
 func (a arguments) checkFlags() error {
 	names := slices.Sorted(maps.Keys(a.given))
 
-	// First report a flag that no subcommand knows. It may have hidden the subcommand to which the other flags belong.
+	// First report any flag that neither the command nor its subcommands know. Such a flag may have kept the name of a
+	// subcommand from being recognized, and the other flags may belong to that subcommand.
 	for _, name := range names {
 		if _, ok := a.known[name]; !ok {
 			return cmdline.UnknownFlag(a.command, name)
@@ -206,7 +207,7 @@ func separateValue(arg string, takesValue map[string]bool) string {
 	return arg[:2] + "=" + arg[2:]
 }
 
-// asksForHelp reports whether an argument is the flag --help. It is never the value of another flag.
+// asksForHelp reports whether an argument is the flag --help. Such an argument is never treated as another flag's value.
 func asksForHelp(arg string) bool { return slices.Contains([]string{"--help", "-help", "-h"}, arg) }
 
 // inOrder returns the command line in the order that urfave/cli requires: commands, flags, arguments.

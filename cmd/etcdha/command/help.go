@@ -114,8 +114,8 @@ func commandSections(c *cli.Command) (sections []helpSection) {
 	return sections
 }
 
-// helpSections returns the lists on a command's help page: its subcommands, its own flags, and the topics of its shared
-// flags. A shared flag has the name of its help topic as its category.
+// helpSections returns the lists on a command's help page: its subcommands, its own flags, and the help topics that
+// describe its shared flags. The category of a shared flag is the name of the topic that describes it.
 func helpSections(c *cli.Command) []helpSection {
 	own := helpSection{Title: "Flags"}
 	shared := helpSection{Title: "Flags shared by many commands"}

@@ -60,8 +60,8 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 	return filepath.Abs(names[0])
 }
 
-// readFileWithArgs finds and reads the file that configures the apiserver. The file must contain the apiserver's
-// command line, because the agent needs it to identify the process.
+// readFileWithArgs finds and reads the file that configures the apiserver. The file must contain the apiserver's command
+// line, because the agent ("apiserver follow") needs that line to identify the apiserver's process.
 func readFileWithArgs(c *cmdline.Call, file string) (name string, f *etcdservers.File, err error) {
 	if name, err = findFile(c, file); err != nil {
 		return "", nil, err

@@ -228,7 +228,8 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	}
 
 	if kubeconfig := site.kubeconfig.Find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
-		// A pod needs even the default kubeconfig mounted as a volume. A systemd unit finds the default without a flag.
+		// An agent in a pod needs the kubeconfig mounted as a volume, even if it is the default one. An agent in a
+		// systemd unit finds the default kubeconfig without a flag.
 		a.Kubeconfig, err = filepath.Abs(kubeconfig)
 		if err != nil {
 			return nil, err

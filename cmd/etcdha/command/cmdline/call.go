@@ -30,7 +30,8 @@ type Call struct {
 	Note func(line string)
 }
 
-// Takes says which groups of flags a command accepts. A hint that suggests the command repeats the user's flags of these groups.
+// Takes says which groups of flags a command accepts. When a hint suggests the command, the hint repeats the flags that
+// the user has typed from these groups.
 type Takes struct{ Config, Store, Connection, Login bool }
 
 // SetCommands sets [Call.Commands].
@@ -151,7 +152,8 @@ func (l *Line) Repeat(flags ...string) string {
 	return s
 }
 
-// OneArg returns the only positional argument, or a usage error that asks for what.
+// OneArg returns the only positional argument. Unless there is exactly one and it is not empty, OneArg returns a usage
+// error. The parameter "what" describes the expected argument in that error.
 func (l *Line) OneArg(what string) (string, error) {
 	if len(l.Args) != 1 || l.Args[0] == "" {
 		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, what), "%s --help", l.Name)
@@ -159,7 +161,8 @@ func (l *Line) OneArg(what string) (string, error) {
 	return l.Args[0], nil
 }
 
-// Given returns the values of a flag on the command line, by the name that was typed.
+// Given returns the values of a flag on the command line. The name must be the spelling that the user typed, not another
+// alias of the flag.
 func Given(c *cli.Context, name string) []string {
 	flags, _ := c.App.Metadata[GivenFlags].(map[string][]string)
 	return flags[name]

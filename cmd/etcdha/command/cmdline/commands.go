@@ -15,8 +15,9 @@ func Walk(commands []*cli.Command, f func(*cli.Command)) {
 	}
 }
 
-// FlagsBelow maps each flag of a command and its subcommands to whether the flag takes a value. If the commands
-// disagree, it does: --cluster takes a name in most commands, but is a switch in the etcdctl-compatible commands.
+// FlagsBelow maps each flag of a command and its subcommands to whether the flag takes a value. A flag counts as taking a
+// value if it takes one in any of these commands. For example, --cluster takes a name in most commands, but is a switch
+// in the etcdctl-compatible commands.
 func FlagsBelow(c *cli.Command) map[string]bool {
 	flags := make(map[string]bool)
 	Walk([]*cli.Command{c}, func(c *cli.Command) {

@@ -26,7 +26,8 @@ var synonyms = map[string][]string{
 // maxSuggestions keeps a hint to one line.
 const maxSuggestions = 3
 
-// UnknownCommand returns the error for a word that is not one of the commands of a group. It suggests commands of the whole tree.
+// UnknownCommand returns the error for a word that is not one of the commands of a group. The hint suggests similar
+// commands, which may also come from other groups.
 func UnknownCommand(app *cli.App, group string, commands []*cli.Command, word string) error {
 	hint := didYouMean(suggest(app, group, commands, word)) + group + " --help lists the commands"
 	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)

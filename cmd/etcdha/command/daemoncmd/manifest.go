@@ -185,8 +185,8 @@ func printDaemon(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
 }
 
 func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
-	// Only a flag on the command line replaces the configuration file. A variable such as ETCDHA_STORE may be set for
-	// other commands.
+	// Ignore the configuration file only if a flag that replaces it is on the command line. An environment variable such
+	// as ETCDHA_STORE does not count, because it may be set for other commands.
 	typed := slices.IndexFunc(o.kubeadm.names, func(flag string) bool { return c.IsTyped(flag) })
 	switch hasFile := o.config != "" || option.HasDefaultConfig(); {
 	case typed < 0 && hasFile:

@@ -89,7 +89,8 @@ type object interface {
 	metav1.Object
 }
 
-// create stores an object with the key and the encoding that kube-apiserver uses. Its group and its namespace are optional.
+// create stores an object under the etcd key and in the encoding that kube-apiserver uses. If the object has no API group
+// or namespace, the core group and the default namespace are used.
 func (c client) create(ctx context.Context, kind, name string, o object, options ...clientv3.OpOption) error {
 	group := cmp.Or(o.GetObjectKind().GroupVersionKind().GroupVersion(), corev1.SchemeGroupVersion)
 	o.GetObjectKind().SetGroupVersionKind(group.WithKind(kind))

@@ -44,8 +44,8 @@ clusters:
     health: {schedule: "@every 10s"}
 `
 
-// variables is the shell snippet that points etcdha at the demo. It first unsets all existing settings, which could
-// lead to a real cluster. DEMO is listed because zsh refuses unset without a name.
+// variables is the shell snippet that points etcdha at the demo. It first unsets all ETCDHA_ and ETCDCTL_ variables,
+// because they could point to a real cluster. It also unsets DEMO, because zsh refuses an unset command without any name.
 const variables = `
   unset DEMO $(env | cut -d= -f1 | sed -nE '/^ETCD(HA|CTL)_/p')
   export DEMO=%s
@@ -106,7 +106,8 @@ func (d *demo) writeConfig(pagePort int) error {
 	)
 }
 
-// printVariables reserves the addresses of two more members, and prints them with the connection.
+// printVariables reserves the addresses of two more members. It prints shell variables with these addresses and with the
+// settings for connecting to the cluster.
 func (d *demo) printVariables(pagePort int) error {
 	m5, err5 := d.live.NewMember("m5")
 	m6, err6 := d.live.NewMember("m6")

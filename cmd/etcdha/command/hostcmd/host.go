@@ -168,8 +168,8 @@ func reportStarted(c *cmdline.Call, err error) error {
 	return err
 }
 
-// programs returns the programs named by the arguments, in stop order: the apiserver before etcd. The names in others
-// are also valid arguments, but the caller has to handle them.
+// programs returns the programs that the command's arguments name, in the order in which they are stopped: the apiserver
+// before etcd. The parameter "others" lists further valid arguments, which the caller has to handle itself.
 func programs(ctx context.Context, c *cmdline.Call, others ...string) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
 		if !slices.Contains(append(others, etcd, apiServer, events), arg) {
