@@ -60,9 +60,9 @@ type Catalog struct {
 	// the store. The caller removes the directory.
 	CacheDir string
 
-	// Connect connects to the live cluster. Methods that are given only the cluster's status call Connect to compare the cluster's
-	// etcd keys with a backup. If Connect is nil, these methods compare only raft counters and revisions, and cannot distinguish a
-	// cluster from its clone.
+	// Connect connects to the live cluster, so that the cluster's etcd keys can be compared with a backup. It is used by the
+	// methods that receive the cluster's status, but no connection. If Connect is nil, these methods compare only raft counters
+	// and revisions, and cannot distinguish a cluster from its clone.
 	Connect func(context.Context) (*Cluster, error)
 
 	// MayAct is an optional hook that can cancel a save into this catalog or a copy from it. It is called right before
@@ -249,8 +249,8 @@ func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backu
 // unavailableError returns the first error among problems that is [storage.ErrUnavailable], or nil. Such an error can mean that
 // the store lists its objects but cannot deliver their content.
 //
-// A listing should fail with this error only if no backup was readable. A single object may be unreadable because of a
-// missing permission or a bad disk, and must not hide the other backups.
+// A caller that lists backups should return this error only if no backup was readable. A missing permission or a bad disk can
+// make a single object unreadable, and that must not hide the other backups.
 func unavailableError(problems []Problem) error {
 	for _, p := range problems {
 		if errors.Is(p.Err, storage.ErrUnavailable) {

@@ -40,9 +40,10 @@ type Check struct {
 	Detail  string  `json:"detail"`
 	Seconds float64 `json:"seconds"` // how long the check took
 
-	// LacksKeys is set if the encryption keys in the backup's host files do not decrypt every Kubernetes object. The verdict in this
-	// case is NotComparable. With the verdict Mismatch, every etcdha version would treat the snapshot as damaged: a restore would
-	// not select it, and a prune would not keep it.
+	// LacksKeys is set if the encryption keys in the backup's host files do not decrypt every Kubernetes object.
+	//
+	// The verdict is then NotComparable rather than Mismatch. A Mismatch would make every etcdha version treat the snapshot as
+	// damaged, so a restore would not select the backup, and a prune would not keep it.
 	LacksKeys bool `json:"lacksKeys,omitempty"`
 
 	// FilesUnread is set if no decryption key was tried because the backup's host files could not be read.

@@ -43,7 +43,8 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	exists := false
 	reread, manifest, err := c.readManifest(ctx, b.prefix)
 	if err == nil {
-		// Use the manifest that was just read from now on. The destination gets that manifest, so the copied data must match it.
+		// From here on, use the manifest that was just read. The destination gets that manifest, so the copied data must match
+		// it.
 		b = &Backup{Manifest: reread, prefix: b.prefix, reports: b.reports, holds: b.holds}
 		exists, err = c.existsIn(ctx, b, target, o)
 	}
@@ -67,8 +68,8 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	return out, nil
 }
 
-// existsIn reports whether the destination already has the backup. Compression and encryption may differ between the
-// stores, after a save to both stores or a copy that encrypted the backup.
+// existsIn reports whether the destination already has the backup. The backup may be compressed or encrypted differently there.
+// This can happen if one save wrote to both stores, or if an earlier copy encrypted the backup.
 func (c *Catalog) existsIn(ctx context.Context, b *Backup, to *Catalog, o CopyOptions) (bool, error) {
 	existing, _, err := to.readManifest(ctx, b.prefix)
 	switch {
@@ -205,9 +206,11 @@ func (c *Catalog) copyManifest(ctx context.Context, b *Backup, to *Catalog, mani
 	return to.putManifest(ctx, b, manifest, signature)
 }
 
-// checkNotSwept checks that the backup's data still exists after its manifest was written. If a concurrent prune has removed the
-// data as a leftover, checkNotSwept deletes the manifest. The prune, in turn, looks for a new manifest after it has deleted the
-// data. At least one of the two therefore detects the race; see [Catalog.removeUncommitted].
+// checkNotSwept checks that the backup's data still exists after its manifest was written. A concurrent prune may have mistaken
+// the data for an abandoned upload and removed it. In that case, checkNotSwept deletes the manifest.
+//
+// The prune makes the opposite check: after deleting the data, it looks for a new manifest. At least one of the two checks
+// therefore detects the race; see [Catalog.removeUncommitted].
 func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 	key := path.Join(b.prefix, b.Stored.Name)
 	if store, ok := c.Store.(storage.Ranger); ok && store.ReadRange(ctx, key, make([]byte, 1), 0) == nil {

@@ -22,8 +22,8 @@ type CopyOptions struct {
 	// Re-encrypting a backup that has other recipients requires a matching key in [Catalog.Identities].
 	Recipients *seal.Recipients
 
-	// SignKey signs the new manifest that results when a signed backup is encrypted during the copy. The original
-	// signature is verified first.
+	// SignKey signs the manifest of the copy if a signed backup is encrypted. Encrypting changes the manifest, so the original
+	// signature cannot be reused. The original signature is verified before the new manifest is signed.
 	SignKey ed25519.PrivateKey
 }
 

@@ -44,8 +44,8 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 
 // releaseMisdated marks b for removal if the plan keeps b only because it is dated in the future.
 //
-// The date of b may be right and this host's clock wrong, in which case b is really the newest backup. The removal therefore
-// requires another undamaged backup that is not dated in the future and has at least the revision of b.
+// If this host's clock is behind, b may really be the newest backup. b is therefore removed only if another backup can replace
+// it. The replacement must be undamaged, must not be dated in the future, and must have at least the revision of b.
 func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Time) error {
 	i := slices.IndexFunc(p.Decisions, func(d PruneDecision) bool { return d.Backup.ID == b.ID })
 	lock, err := p.catalog.Locked(ctx, b)
@@ -57,8 +57,9 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	}
 
 	others := *p.catalog
-	// Search other lineages for a replacement only if b is dated far in the future. If b is only slightly ahead, it may belong to
-	// the newest lineage. A backup of an earlier lineage cannot replace b then, even if it has a higher revision.
+	// Search other lineages for a replacement only if b is dated far in the future. If b is dated only slightly in the future,
+	// its lineage may really be the newest. A backup of an earlier lineage must not replace b then, even with a higher
+	// revision.
 	if others.IsFarFuture(b.Started) {
 		others.Lineage = ""
 	}

@@ -46,8 +46,8 @@ type KeptFiles struct {
 	// Incomplete is set if some files could not be read.
 	Incomplete bool `json:"incomplete,omitempty"`
 
-	// Keys says which control-plane private keys the archive contains; see [Files.Keys]. It is recorded for readers that cannot
-	// decrypt the archive. It is "" in backups from earlier etcdha versions.
+	// Keys says which control-plane private keys the archive contains; see [Files.Keys]. The manifest records this so that it
+	// is known without decrypting the archive. It is "" in backups from earlier etcdha versions.
 	Keys string `json:"keys,omitempty"`
 }
 

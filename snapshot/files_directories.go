@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// directoriesRecord is the keyword of the PAX record that describes a file's parent directories. Separate directory
-// entries would be rejected by earlier etcdha versions, and a custom keyword would make tar print a warning.
+// directoriesRecord is the keyword of the tar (PAX) header record that describes a file's parent directories. The directories
+// get no tar entries of their own, because earlier etcdha versions would reject such entries. The keyword is a standard one,
+// because tar prints a warning for an unknown keyword.
 const directoriesRecord = "comment"
 
 // HostDirectory describes a parent directory of a [HostFile].

@@ -34,7 +34,8 @@ func (m *Manifest) Period() Period {
 	return Period{m.Cluster.Lineage, since, m.Started, first, max(first, m.Revision), 1}
 }
 
-// Periods merges the periods of a lineage whose revisions overlap or are adjacent. It returns the result oldest first.
+// Periods merges periods that belong to the same lineage and have overlapping or adjacent revisions. The result is sorted
+// oldest first.
 func Periods(all []Period) []Period {
 	all = slices.SortedFunc(slices.Values(all), func(a, b Period) int {
 		return cmp.Or(strings.Compare(a.Lineage, b.Lineage), cmp.Compare(a.First, b.First), cmp.Compare(a.Last, b.Last))
@@ -62,8 +63,9 @@ func Periods(all []Period) []Period {
 	return joined
 }
 
-// ResolveRevision finds the backup whose history contains revision. If several match, it returns the oldest, whose
-// users, alarms and leases are closest to that revision. See [Catalog.Resolve] for the live parameter.
+// ResolveRevision finds the backup whose history contains the given revision. If several backups do, it returns the oldest,
+// because that backup's users, alarms and leases are closest to their state at the revision. See [Catalog.Resolve] for the
+// parameter named live.
 func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
 	backups, _, err := c.Line(ctx, live)
 	if err != nil {
@@ -107,8 +109,9 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. " +
 	"Leave the cluster running. Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
-// ResolveTime finds the first backup that started at or after the given time. No other backup needs to be tried: earlier backups
-// end before that time, and later backups reach no further back. See [Catalog.Resolve] for the live parameter.
+// ResolveTime finds the first backup that started at or after the given time. If that backup's history does not include the
+// time, no other backup's history does: earlier backups end too early, and later backups reach no further into the past. See
+// [Catalog.Resolve] for the parameter named live.
 func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
 	backups, _, err := c.Line(ctx, live)
 	if err != nil {
@@ -130,9 +133,10 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", liveHistoryHint, newest.ID)
 }
 
-// ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest first. Some
-// revisions of that period may be in no backup. The set is empty if no backup was taken in that period. ResolveSince also returns
-// the period's unreadable backups. See [Catalog.Resolve] for the live parameter.
+// ResolveSince returns the fewest backups that contain all available history since the given time, oldest first. The history
+// may have gaps. The result is empty if no backup was taken since that time.
+//
+// ResolveSince also returns the unreadable backups of that period. See [Catalog.Resolve] for the parameter named live.
 func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
 	backups, problems, err := c.Line(ctx, live)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Hold is a record that protects a backup from pruning, or that releases this protection. Records are immutable, so a
-// release is a separate record. A release is named after its hold, so matching the two does not depend on clocks.
+// Hold is a record that either protects a backup from pruning or ends this protection. Records cannot be changed, so ending a
+// hold adds a second record, called a release. A release is matched to its hold by name rather than by time, so a wrong clock
+// does no harm.
 type Hold struct {
 	Format int       `json:"format"`
 	Backup string    `json:"backup"` // the backup's id

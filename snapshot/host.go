@@ -17,19 +17,20 @@ import (
 type From string
 
 const (
-	// FromAuto copies the db file of a member on this host if it can be read and has 16 MiB
-	// or more. Otherwise, or if the copy fails, a member streams its db.
+	// FromAuto copies the db file of a member on this host, if the file is readable and has at least 16 MiB. If there is no
+	// such file or the copy fails, a member sends its db over the network.
 	FromAuto From = "auto"
 
 	// FromHost copies the db file of a member on this host, or fails.
 	FromHost From = "host"
 
-	// FromStream lets a member stream its db.
+	// FromStream always has a member send its db over the network.
 	FromStream From = "stream"
 )
 
-// minHostCopy is the minimum db size for a file copy, in bytes. The file is copied while the member's snapshot stream is paused.
-// A much smaller db fits into the stream's buffers, so its stream cannot be paused; see [pausedSnapshot].
+// minHostCopy is the size in bytes of the smallest db file that a save copies directly. Copying is safe only while the member's
+// snapshot stream is paused; see [pausedSnapshot]. The stream of a much smaller db cannot be paused, because the whole db fits
+// into the stream's buffers.
 const minHostCopy = 16 << 20
 
 // Host configures how a save copies the db file of a member on this host. It can be reused for many saves.
@@ -40,7 +41,7 @@ type Host struct {
 	// etcd processes and at /var/lib/etcd.
 	DataDir string
 
-	// Guard is the command line of a program that calls [GuardConnection]. It is required for a file copy.
+	// Guard is the command line of a helper process that calls [GuardConnection]. A save cannot copy the db file without it.
 	Guard []string
 
 	mu     sync.Mutex
@@ -51,10 +52,10 @@ type Host struct {
 type dbOnHost struct {
 	datadir.Files
 	guard    []string
-	required bool // if the copy fails, fail the save instead of streaming
+	required bool // true if a failed copy must fail the save, with no fallback to a snapshot stream
 }
 
-// Expected reasons for not copying the db file. They are not logged.
+// These errors are ordinary reasons for not copying the db file, so they are not logged.
 var (
 	errNotOnHost = errors.New("no cluster member is running on this host")
 	errSmall     = errors.New("the db is too small for a file copy")
@@ -63,10 +64,14 @@ var (
 // errOtherMember means that a data directory does not belong to any connected member.
 var errOtherMember = errors.New("the member is not among the given endpoints")
 
-// ChooseOnHost is like [Cluster.Choose], but prefers a member on this host, so that [Save] can copy its db file. If the
-// file cannot be read, ChooseOnHost logs the reason. It does not log the same reason twice in a row.
+// ChooseOnHost returns the member to take a backup from, like [Cluster.Choose]. It prefers a member that runs on this host,
+// because [Save] can copy that member's db file instead of receiving the db over the network.
 //
-// With [FromAuto], the db of an emergency backup is streamed.
+// If h.From is [FromHost] and no db file can be copied, ChooseOnHost returns an error. With [FromAuto], it falls back to a
+// member that sends its db over the network, and logs any unexpected reason for the fallback. Consecutive calls log the same
+// reason only once.
+//
+// ChooseOnHost does not look for a db file with [FromStream], or for an emergency backup with [FromAuto].
 func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*Member, error) {
 	if h.From == FromStream || h.From != FromHost && emergency {
 		return c.Choose(ctx, emergency)

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// hostCopy describes a copy of the db file of a member on this host. The copy has the bytes
-// that the member would have streamed, except in free pages.
+// hostCopy describes a copy of the db file of a member on this host. Except for its free pages, the copy is identical to the
+// snapshot that the member would have sent over the network.
 type hostCopy struct {
 	streamSummary
 
@@ -30,13 +30,13 @@ type hostCopy struct {
 }
 
 const (
-	// headSize is the number of leading bytes that come from the stream instead of the db file. It covers bbolt's two meta pages at
-	// the largest page size. The member generates the meta pages for each snapshot. The meta pages in the db file cannot be used,
-	// because they belong to newer transactions.
+	// headSize is the number of bytes at the start of the copy that are taken from the member's snapshot stream instead of the
+	// db file. These bytes include bbolt's two meta pages, even at the largest page size. The db file's own meta pages cannot
+	// be used, because they describe newer transactions. The member generates the right meta pages for each snapshot.
 	headSize = 2 * 64 << 10
 
-	// copyStall is how long a file copy may make no progress. It is shorter than a stream's stall timeout, because
-	// etcd's writers may be waiting for the copy.
+	// copyStall is how long copying the db file may make no progress. It is shorter than the stall timeout of a snapshot
+	// stream, because writes to etcd may be blocked until the copy ends.
 	copyStall = 10 * time.Second
 )
 
@@ -53,8 +53,8 @@ const (
 	largeDB = 2 << 30 // in bytes
 )
 
-// fill copies the member's db file to the spool while a paused snapshot keeps the pages unchanged. The copy is valid
-// only if it passes verification and [hostCopy.compare]. The caller must call [hostCopy.stop].
+// fill copies the member's db file to the spool. Meanwhile it holds a [pausedSnapshot], which keeps the member from overwriting
+// the pages. The copy is valid only if it passes verification and [hostCopy.compare]. The caller must call [hostCopy.stop].
 func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time.Duration, progress func(done, total int64)) error {
 	hashCtx := ctx // not limited by pauseLimit, because hashing continues after the stream is closed
 	ctx, cancel := context.WithTimeoutCause(ctx, pauseLimit, errCopyTimeout)
@@ -96,8 +96,9 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 		return spool.explain(err)
 	}
 
-	// Prove that the snapshot's transaction stayed open during the copy. The member ends the transaction when it has sent the last
-	// byte, and it can send fewer than maxUnread bytes during the pause. If that many bytes still arrive, it had not finished.
+	// Prove that the member kept the snapshot's transaction open while the file was copied. The member closes the transaction
+	// only after sending the last byte. While the stream was paused, it could send fewer than maxUnread bytes. So if maxUnread
+	// more bytes can be read now, the member had not sent the last byte yet.
 	c.proof = make([]byte, maxUnread)
 	if _, err := io.ReadFull(paused, c.proof); err != nil {
 		return streamError(ctx, m, err)
@@ -160,8 +161,8 @@ func (c *hostCopy) appendTrailer() (err error) {
 	return err
 }
 
-// compare checks the copy against the pages that the member streamed afterward. It skips free pages, which the member
-// may have reused.
+// compare checks the copied db against c.proof, the pages that the member sent after the file was copied. It skips free pages,
+// which the member may have reused.
 func (c *hostCopy) compare(copied io.ReaderAt, v *Verification) error {
 	page := make([]byte, v.Report.PageSize)
 	id := headSize / v.Report.PageSize

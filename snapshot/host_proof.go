@@ -36,7 +36,8 @@ func (m *Member) checkOwnsFiles(ctx context.Context, client *clientv3.Client, fi
 		return fmt.Errorf("requests to %s do not always reach the same member", m.Endpoint)
 	}
 
-	// Without a leader, the member does not write the request to its WAL. takeCopy compares the HashKV instead.
+	// A member without a leader would not write the request to its WAL, so this check is impossible. In that case, takeCopy
+	// checks the copied db against the member's HashKV instead.
 	if m.Status.Leader == 0 {
 		return nil
 	}

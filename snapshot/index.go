@@ -49,12 +49,12 @@ func listingsOf(all []*entry) []Listing {
 	return listed
 }
 
-// readNewest reads manifests from newest to oldest, until the callback returns true. The callback receives the backups in groups.
-// Each group is older than the previous group, and is sorted oldest first. Backups from the same second share a group, because
-// their ids do not show their order.
+// readNewest reads manifests from newest to oldest, and passes the backups to the callback in groups until it returns true.
+// Within a group, the backups are sorted oldest first. Backups that started in the same second are always in the same group,
+// because their ids do not show their order.
 //
-// The first group has one backup, which is usually sufficient. Each further group is twice as large, so that a long search takes
-// few round trips.
+// The first group has one backup, which is usually sufficient. The group size then doubles each time, so that a long search
+// takes few round trips.
 func (c *Catalog) readNewest(ctx context.Context, listed []Listing, enough func([]*Backup) (bool, error)) ([]Problem, error) {
 	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b Listing) int { return b.began().Compare(a.began()) })
 
@@ -100,8 +100,9 @@ func (c *Catalog) Gone(ctx context.Context, b *Backup) (bool, error) {
 	return err == nil && (len(all) == 0 || !all[0].isCommitted()), err
 }
 
-// LacksObjects reports whether an object named in the manifest is missing or has the wrong size. It lists the backup
-// again, because a listing is not atomic. It returns false if the whole backup has been removed.
+// LacksObjects reports whether an object named in the manifest is missing or has the wrong size. It lists the backup's objects
+// again, because listings are not atomic and the earlier listing may have missed an object. It returns false if the whole
+// backup has been removed.
 func (c *Catalog) LacksObjects(ctx context.Context, b *Backup) (bool, error) {
 	all, err := c.entries(ctx, b.prefix+"/")
 	listed := listingsOf(all)

@@ -25,7 +25,7 @@ func (c *Catalog) jobKey(r JobRecord) string {
 	return path.Join(c.Cluster, jobsDir, r.Job, r.Slot.UTC().Format(timeFormat)+".json")
 }
 
-// JobRecords lists the records of a job, the oldest slot first.
+// JobRecords lists the records of a job, sorted by scheduled time, oldest first.
 func (c *Catalog) JobRecords(ctx context.Context, job string) ([]JobRecord, error) {
 	prefix := path.Join(c.Cluster, jobsDir, job) + "/"
 	var all []JobRecord

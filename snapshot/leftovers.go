@@ -15,8 +15,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// leftoverAge is how long an upload without a manifest must be idle to be considered abandoned. Copying a large backup
-// over a slow link takes hours, and freeing the space can wait a day.
+// leftoverAge is how long an upload without a manifest must be idle to be considered abandoned. The time is long, because
+// copying a large backup over a slow link takes hours, and there is no hurry to free the space.
 const leftoverAge = 24 * time.Hour
 
 // leftovers returns abandoned data: unfinished uploads, backup objects without a manifest, and test objects of a

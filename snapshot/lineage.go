@@ -113,19 +113,19 @@ func (c *Catalog) recentBackups(ctx context.Context, listed []Listing, clusterID
 	return recent, problems, err
 }
 
-// continuedLineage returns the lineage that the cluster with status s continues, or "". recent is the result of
-// [Catalog.recentBackups].
+// continuedLineage returns the name of the lineage that a live cluster continues, or "". s is the cluster's status, and the
+// slice of backups is the result of [Catalog.recentBackups].
 //
-// A cluster id is not unique: a cluster that was restored or recreated with the same names, URLs and token has the same
-// id. The cluster therefore continues the newest trusted backup only if its raft log is not behind that backup. Older
-// lineages with the same id are not considered.
+// A matching cluster id is not enough: a cluster that was restored or recreated with the same names, URLs and token has the
+// same id. To continue the newest trusted backup, the cluster must also have reached that backup's position in the raft log.
+// Older lineages with the same id are not considered.
 //
-// After a data loss, the newest backups are suspicious. If the cluster gets its data back, it continues the trusted lineage
-// again. However, a cluster that started over empty also reaches the old revision eventually, and would look as if its data were
-// back. The trusted lineage is therefore ruled out once a suspicious backup has reached half of the trusted revision. From then
-// on, only [Catalog.Accept] can make the cluster trusted again.
+// After a cluster loses its data, its new backups are suspicious. If the cluster gets its data back, it continues the trusted
+// lineage again. However, a cluster that stayed without its data also reaches the old revision eventually, and would then look
+// as if its data were back. So once a suspicious backup has reached half the revision of the trusted backup, the cluster can no
+// longer return to the trusted lineage. Only [Catalog.Accept] can then make its backups trusted again.
 //
-// Emergency backups are ignored, because the surviving member may have been behind.
+// Emergency backups are ignored, because they come from a single surviving member, which may have lagged behind the cluster.
 func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {
 	trusted := lastTrusted(recent)
 	suspicious := lastSuspicious(recent)
@@ -139,8 +139,8 @@ func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {
 	return ""
 }
 
-// continues reports whether the raft term, raft index and revision in s are at least as high as in b. It ignores the
-// revision while the member has not yet applied the backup's raft index.
+// continues reports whether a member's status s has reached the raft term, raft index and revision of backup b. The revision is
+// not compared if the member has not yet applied its raft log up to the backup's index.
 func continues(b *Backup, s *pb.StatusResponse) bool {
 	return s.RaftTerm >= b.RaftTerm && s.RaftIndex >= b.RaftIndex && (s.RaftAppliedIndex < b.RaftIndex || s.Header.Revision >= b.Revision)
 }

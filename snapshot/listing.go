@@ -14,8 +14,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Backups are listed directory by directory in order to skip the change log. The capture of changes deletes 115,000 objects of
-// that log a day. A versioned bucket keeps a delete marker for each object, and a recursive listing would scan all these markers.
+// Backups are listed directory by directory, because a recursive listing would also scan the directory of the change log. That
+// scan is slow in a versioned bucket: etcdha deletes 115,000 change log objects a day, and the bucket keeps a delete marker for
+// each of them.
 
 // maxDirs is the largest number of subdirectories that are listed one by one. A directory with more entries gets one
 // recursive listing. This limits the number of requests in a bucket shared with other programs.
@@ -61,9 +62,10 @@ type strayFilter struct {
 
 // isStray reports whether an object belongs to another program.
 //
-// In the reports and holds directories, a file name may start with a time, like a record's name, but lack a record's suffix. If
-// the name starts with the name of an existing record, the file is a stray copy made by an editor or a sync tool. Otherwise the
-// file is a renamed record. It does not count as stray, so that verification can report it.
+// The hard case is a file in the reports or holds directory whose name starts with a time, like a record's name, but has the
+// wrong suffix. If the name starts with the name of an existing record, the file is stray: an editor or a sync tool has copied
+// that record. Otherwise the file is a record that someone has renamed. It does not count as stray, so that verification can
+// report it.
 func (f *strayFilter) isStray(key string) bool {
 	if !isEtcdhaKey(strings.Split(key, "/")) {
 		return false // callers need to count unrelated objects; see [maxForeign]
@@ -138,8 +140,9 @@ func (c *Catalog) listDir(ctx context.Context, dir string) (names []string, _ er
 	return names, nil
 }
 
-// LineagesElsewhere returns the lineages of a cluster that are stored under other names, keyed by name. clusterID is in hex.
-// It does not list their backups. If an error occurs, it returns the lineages found so far along with the error.
+// LineagesElsewhere finds the lineages that have the given cluster id, in hex, but are stored under another cluster name. The
+// result is keyed by cluster name. It does not list the backups in these lineages. If an error occurs, it returns the lineages
+// found so far along with the error.
 func (c *Catalog) LineagesElsewhere(ctx context.Context, clusterID string) (map[string][]string, error) {
 	names, first := c.possibleNames(ctx)
 	found := make(map[string][]string)

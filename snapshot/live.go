@@ -89,9 +89,11 @@ func describeHashError(m *Member, revision int64, err error) string {
 	return etcdclient.Explain(m.Endpoint, err).Error()
 }
 
-// Live compares a snapshot with the member that streamed it. The parameter named source is the id of that member. If the id is 0
-// (unknown), Live uses the first endpoint. If the parameter named all is true, Live compares the snapshot with every member, one
-// at a time and the leader last.
+// Live compares a snapshot with the live member from which it was taken. The parameter named source is the id of that member,
+// or 0 if the member is unknown. For 0, Live uses the first endpoint.
+//
+// If the parameter named all is true, Live compares the snapshot with every member. It asks one member at a time, and asks the
+// leader last.
 func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Report, source uint64, all bool, now func() time.Time) Checks {
 	var checks Checks
 	if all || source != 0 && c.Member(source) == nil {

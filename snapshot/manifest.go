@@ -53,9 +53,9 @@ type Manifest struct {
 	// Kubernetes, whose Lease objects contain timestamps.
 	HistorySince time.Time `json:"historySince,omitzero"`
 
-	// Members lists the members recorded in the db. Up to etcd 3.5, the live member list has another source and can
-	// differ. In backups from earlier etcdha versions, the list may be empty or inaccurate; see
-	// [Manifest.MayHaveWrongRoles].
+	// Members lists the members recorded in the db. The list can differ from the live member list in etcd 3.5 and earlier,
+	// which does not take the live list from the db. In backups from earlier etcdha versions, the list may be empty or
+	// inaccurate; see [Manifest.MayHaveWrongRoles].
 	Members []StoredMember `json:"members,omitempty"`
 
 	// StaleMembers lists the outdated member entries in the db; see [dbfile.Content]. An upgrade to etcd 3.6 can revive them.
@@ -82,8 +82,8 @@ type Manifest struct {
 	// See [Backup.Trusted].
 	Suspicious string `json:"suspicious,omitempty"`
 
-	// Missing describes the revisions that a salvage could not find. If it is set, keys may be outdated or absent, and
-	// deleted keys may have reappeared.
+	// Missing is set in a salvaged backup, and describes the revisions that could not be recovered. If it is set, etcd keys may
+	// be outdated or absent, and deleted keys may have reappeared.
 	Missing string `json:"missing,omitempty"`
 
 	Etcdha string `json:"etcdha"` // the etcdha version that wrote the backup

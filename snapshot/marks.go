@@ -12,9 +12,11 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Marks is a sample of a cluster's most recently created keys, which serves as a fingerprint of its history. A cluster has
-// another history if it has a key that was created in the sampled revisions but is not in the sample. Unlike a HashKV, marks
-// remain comparable after a compaction, because a key keeps its creation revision.
+// Marks is a sample of the etcd keys that a cluster created most recently. It serves as a fingerprint of the cluster's history.
+//
+// The sample covers a range of revisions. If a cluster has a key that was created in this range but is not in the sample, then
+// that cluster has a different history. Unlike a HashKV, marks remain comparable after a compaction, because a key keeps its
+// creation revision.
 type Marks struct {
 	Of    string `json:"of"`    // the sampled key range: "leases", "masterleases" or "all"
 	First int64  `json:"first"` // the first sampled revision
@@ -129,8 +131,8 @@ func (m *Manifest) Follows(earlier *Manifest) bool {
 	return true
 }
 
-// contradict reports whether m has a key that was created in the revision range of the earlier sample, but is missing from that
-// sample.
+// contradict reports whether the sample m and an earlier sample come from different histories. They do if m has a key that the
+// earlier sample lacks, although the key was created within the earlier sample's range of revisions.
 func (m Marks) contradict(earlier Marks) bool {
 	if m.Of != earlier.Of {
 		return false

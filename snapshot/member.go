@@ -375,8 +375,8 @@ func rank(m *Member) int {
 }
 
 // checkCurrent returns why the member cannot be the source of a backup, or "". It sends a linearizable read, which makes the
-// member catch up with the leader. The member's applied index must then have reached the given commit index, which the caller
-// read earlier.
+// member catch up with the leader. It then checks that the member has applied the raft log up to the given index, which is a
+// commit index that the caller read earlier.
 func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	switch {
 	case m.Status.IsLearner:

@@ -38,8 +38,8 @@ func (c *Catalog) LastListed(listed []Listing) Listing {
 
 func (l Listing) revision() int64 { return HighestRevision([]Listing{l}) }
 
-// overtaken returns a predicate that reports whether a backup is overtaken. A backup is overtaken if it is dated in the
-// future and a correctly dated backup in its lineage has the same or a higher revision.
+// overtaken returns a predicate that detects backups whose future date is known to be wrong. The date is wrong if the same
+// lineage has a backup that is not dated in the future, and has the same or a higher revision.
 func (c *Catalog) overtaken(listed []Listing) func(Listing) bool {
 	reached := make(map[string]int64)
 	for _, l := range listed {
@@ -52,9 +52,11 @@ func (c *Catalog) overtaken(listed []Listing) func(Listing) bool {
 
 // splitMisdated separates out the backups that look newest only because they are dated in the future.
 //
-// Within a lineage, the revisions show whether such a backup is really the newest; see [Catalog.overtaken]. Revisions are not
-// comparable across lineages. Outside the given lineage, every backup that is dated far in the future therefore counts as
-// misdated. If lineage is "", it defaults to the lineage of the newest backup that is not far in the future.
+// Within a lineage, the revisions show whether such a backup is really the newest; see [Catalog.overtaken]. Revisions cannot be
+// compared across lineages. So in all lineages other than the given one, a backup counts as misdated whenever it is dated far
+// in the future.
+//
+// If the given lineage is "", splitMisdated uses the lineage of the newest backup, ignoring backups dated far in the future.
 func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdated []Listing) {
 	isFar := func(l Listing) bool { return c.IsFarFuture(l.began()) }
 	near := slices.DeleteFunc(slices.Clone(listed), isFar)

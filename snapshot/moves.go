@@ -16,15 +16,15 @@ import (
 // move is the newest backup of the original, which may hold the production data. etcdha cannot tell the two cases apart. A prune
 // therefore keeps the last backup before every move, and a restore mentions that backup.
 
-// originalGracePeriod is how long etcdha assumes that a machine that has stopped saving backups may still be the production
-// machine, and the machine that saves now only its clone.
+// originalGracePeriod is how long the last backup of a machine gets special protection after another machine has taken over
+// saving backups. The new machine may be only a clone, and the old machine may still hold the production data.
 const originalGracePeriod = 30 * 24 * time.Hour
 
 // placement says whether two backups come from the same machines, judging by the members' addresses.
 type placement int
 
 const (
-	unknownPlace placement = iota // no member has recorded addresses in both backups, as after a restore
+	unknownPlace placement = iota // no member has addresses recorded in both backups; this happens after a restore
 	samePlace
 	otherPlace // the cluster has moved
 )
@@ -55,9 +55,9 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 // hasAddresses reports whether the manifest records client URLs. Earlier etcdha versions did not record them.
 func (m *Manifest) hasAddresses() bool { return len(m.origin().ClientURLs) > 0 }
 
-// HasOtherAddresses reports whether the cluster has moved between two backups. In a move, the common members' client
-// URLs have changed, and no common member has kept a non-loopback URL. Adding, removing or replacing members is not a
-// move.
+// HasOtherAddresses reports whether the cluster has moved to other addresses between two backups. It compares only the members
+// that are in both backups. The cluster has moved if their client URLs have changed, and none of them has kept a non-loopback
+// URL. Adding, removing or replacing members is not a move.
 func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 	return m.comparePlace(other) == otherPlace
 }
@@ -67,10 +67,12 @@ func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 // Deprecated: Use [Manifest.Writer].
 func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 
-// beforeMoves returns the last backup before each move of the cluster to other addresses, within originalGracePeriod. The input
-// and the result are sorted oldest first. The parameter named next is an optional backup that is treated as following the
-// lineage's last backup. As in retention, a trusted backup is compared with the following trusted backup, and a suspicious backup
-// with the following suspicious backup.
+// beforeMoves returns the last backup before each move of the cluster to other addresses. It omits backups older than
+// originalGracePeriod. The input and the result are sorted oldest first.
+//
+// To detect a move, it compares each trusted backup with the following trusted backup, and each suspicious backup with the
+// following suspicious backup. Retention separates the two kinds in the same way. The lineage's last backup of each kind is
+// compared with the argument named next, unless that argument is nil.
 func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
 	nextTrusted := next
 	nextSuspicious := next
@@ -97,10 +99,11 @@ func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup
 	return last
 }
 
-// neededForMoves returns the result of beforeMoves, plus the later backups that the next prune needs to detect the same moves.
+// neededForMoves returns the result of beforeMoves, plus the backups that a future prune needs to detect the same moves.
 //
-// A move shows only between two backups that have members in common. If all members were replaced after a move, the newest
-// backups no longer show it. A backup from between the move and the replacement must then be kept too.
+// A move can be detected only by comparing two backups that have members in common. If all members were replaced after a move,
+// the newest backups have no member in common with the backup before the move. The result then also includes a backup that was
+// taken after the move, but before the replacement.
 func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*Backup) {
 	for _, before := range beforeMoves(lineage, next, now) {
 		needed = append(needed, before)
@@ -121,11 +124,11 @@ func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*B
 	return needed
 }
 
-// BeforeMoves returns the listed backups after which the members' client addresses changed, going back 30 days from b.
-// A prune keeps these backups, because each may be the last backup of another machine.
+// BeforeMoves returns the last backup before each change of the members' client addresses. It ignores backups that are more
+// than 30 days older than b. A prune keeps the returned backups, because each may be the last backup of another machine.
 //
-// The result has the newest backup for each set of addresses, newest first. It omits unreadable backups, and suspicious
-// backups that lack the kube-system namespace.
+// The result has only the newest backup for each set of addresses, and is sorted newest first. It omits unreadable backups. It
+// also omits suspicious backups that lack the kube-system namespace.
 func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) (last []*Backup) {
 	recent := make(map[string][]Listing)
 	for _, l := range listed {

@@ -16,7 +16,7 @@ var (
 	// ErrUnreadable means that the manifest of a backup cannot be read, or lacks a valid signature.
 	ErrUnreadable = errors.New("cannot be read")
 
-	// ErrMisdated means that a backup is dated in the future, and that its revision does not confirm that it is the newest backup.
+	// ErrMisdated means that a backup is dated in the future, and its revision does not prove it to be the newest backup.
 	ErrMisdated = errors.New("is dated in the future")
 )
 

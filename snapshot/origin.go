@@ -18,11 +18,11 @@ type Origin struct {
 	// Previous is the start time of the previous ordinary backup in the lineage.
 	Previous time.Time `json:"previous,omitzero"`
 
-	// Ahead maps other lineages to the time of their last write, if that time was still in the future when this lineage started.
-	// Such a time comes from a wrong clock, so it does not show that the two lineages were in use at the same time.
+	// Ahead lists the other lineages whose last write was dated in the future when this lineage started. It maps each name to
+	// that date. Such a date comes from a wrong clock, so it does not show that the two lineages were in use at the same time.
 	Ahead map[string]time.Time `json:"ahead,omitempty"`
 
-	// Replaces is the lineage that the cluster had most likely left when this lineage started.
+	// Replaces is the lineage to which the cluster most likely saved its backups before it started this lineage.
 	Replaces string `json:"replaces,omitempty"`
 
 	// Unrelated lists the lineages that were in use when this lineage started, except any that the cluster was restored from.

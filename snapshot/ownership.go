@@ -22,8 +22,8 @@ import (
 //
 // No rule refuses a backup. A cluster that continues no lineage starts a new lineage.
 
-// Ownership says which of the backups under a cluster name belong to a given cluster. Any lineage that it does not
-// mention is an earlier lineage of that cluster.
+// Ownership says which backups belong to a given cluster, among all backups stored under its name. A lineage that appears in
+// none of the fields is an earlier lineage of the same cluster.
 type Ownership struct {
 	// Newest is the newest ordinary backup that the cluster continues. It is nil if the next backup will start a new lineage.
 	Newest *Backup
@@ -31,7 +31,8 @@ type Ownership struct {
 	// Others lists the lineages of other clusters. This cluster never counts, compares with or prunes their backups.
 	Others []OtherCluster
 
-	// Lineage is the lineage that the cluster continues, or else its presumed last lineage. It may be "".
+	// Lineage is the lineage that the cluster continues. If it continues none, Lineage is the lineage that it probably used
+	// last, or "".
 	Lineage string
 
 	// SharedSince is the earliest time at which another cluster may have used the same name. It is zero if the name was
@@ -41,8 +42,8 @@ type Ownership struct {
 	// IsNewcomer is set if the store has lineages, but none matches the cluster's id or data.
 	IsNewcomer bool
 
-	// NeedsBackup is set if another active cluster uses the same name, and this cluster's newest backup does not record that yet. A
-	// new backup would record it in [Origin.Rivals].
+	// NeedsBackup is set if another active cluster uses the same name, but this cluster's newest backup does not mention the
+	// other cluster yet. A new backup would list the other cluster in [Origin.Rivals].
 	NeedsBackup bool
 }
 
@@ -57,11 +58,11 @@ func (o *Ownership) IsOther(lineage string) bool {
 	return slices.ContainsFunc(o.Others, func(other OtherCluster) bool { return other.Newest.Cluster.Lineage == lineage })
 }
 
-// Whose determines which backups belong to the cluster of member m. If m is nil, Whose answers for the cluster that wrote the
-// catalog's lineage, or else the newest lineage.
+// Whose determines which backups belong to the cluster of member m. If m is nil, Whose uses the cluster that wrote c.Lineage.
+// If c.Lineage is also empty, it uses the cluster that wrote the newest lineage.
 //
-// The parameter named known may hold the backups of all lineages, if the caller has already read them. No manifest is then read
-// again.
+// A caller that has already read the backups of all lineages can pass them in the parameter named known. Whose then reads no
+// manifest again.
 func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
 	return ownershipOf(c.searchByMember(ctx, m, known))
 }
@@ -177,8 +178,9 @@ func (w *ownerSearch) assume(lineage string) {
 	}
 }
 
-// addOthers adds the lineages for which isRival is true to w.Others. If a rival is older than this cluster, addOthers also adds
-// the lineages that ended before the rival started. They are presumably earlier lineages of the rival.
+// addOthers adds to w.Others each lineage that belongs to a rival (another cluster with the same name), according to the
+// callback. If a rival is older than this cluster, addOthers also adds the lineages that ended before the rival started,
+// because they presumably belong to the rival too.
 func (w *ownerSearch) addOthers(isRival func(*lineageSummary) bool) {
 	var olderBegan time.Time
 	for _, l := range slices.Backward(w.all) {

@@ -36,15 +36,15 @@ func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
 }
 
 // hasBypassed reports whether the live cluster descends directly from lineage l, although a newer lineage has the same cluster
-// id. A raft term and index beyond those of l do not prove this, because any new cluster reaches them eventually.
+// id. It is not enough that the cluster has a higher raft term and index than l, because any new cluster gets there eventually.
 func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *lineageSummary) bool {
 	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
 	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }
 	return isProven && (w.hasRunSince(ctx, l.head) || w.lastShared(ctx, newer, isBetween) == nil)
 }
 
-// findPresumed returns the lineage that the cluster has most likely left. This is the newest lineage with matching
-// data, or else the newest with the same cluster id, or nil.
+// findPresumed returns the lineage that the cluster most likely used last. It picks the newest lineage whose data matches the
+// cluster's data. Failing that, it picks the newest lineage with the same cluster id, or returns nil.
 func (w *ownerSearch) findPresumed(ctx context.Context) *lineageSummary {
 	for _, l := range slices.Backward(contenders(w.current(w.all))) {
 		if w.hasDataOf(ctx, l) {
@@ -65,8 +65,9 @@ func (w *ownerSearch) hasDataOf(ctx context.Context, l *lineageSummary) bool {
 	return w.status.Header.Revision >= l.head.Revision && w.compare(ctx, l.head).matches()
 }
 
-// findOthers finds the lineages of other clusters and completes w.Ownership. A cluster that continues no lineage
-// inherits the rivals of its presumed last lineage.
+// findOthers finds the lineages of other clusters and completes w.Ownership. If this cluster continues no lineage, findOthers
+// starts from the lineage that the cluster probably used last, and takes the clusters that ran at the same time as that
+// lineage.
 func (w *ownerSearch) findOthers(ctx context.Context) {
 	w.presumed = w.own
 	if w.own == nil {
@@ -99,11 +100,12 @@ func (w *ownerSearch) findOthers(ctx context.Context) {
 	})
 }
 
-// isTakenOver reports whether a clone has written the newest backups in this cluster's lineage. The clone cannot detect this
-// itself, because to the clone, being cloned looks like a restart.
+// isTakenOver reports whether a clone of this cluster has written the newest backups in this cluster's lineage. Only the
+// original cluster can detect such a takeover, because the clone cannot tell being cloned from being restarted.
 //
-// After a takeover, this cluster is behind the newest backups of its lineage. The same is true after its disks were rolled back.
-// The difference is that after a takeover, this cluster was running separately while those backups were taken.
+// After a takeover, this cluster is behind the newest backups of its lineage. However, it would also be behind them if its
+// disks had been rolled back. isTakenOver tells the two cases apart by checking whether this cluster was running separately
+// while those backups were taken.
 func (w *ownerSearch) isTakenOver(ctx context.Context, l *lineageSummary) bool {
 	if !w.hasID(l) || w.isBumpedSince(l.head) {
 		return false
@@ -196,8 +198,9 @@ func (w *ownerSearch) startedBefore(ctx context.Context, l *lineageSummary) bool
 	return ok && !l.isMisdated && l.head.Started.Sub(started) > startMargin
 }
 
-// staysBehind reports whether the member is still behind backup b after catching up with its leader. The cached status
-// is not enough: it may predate the backup, and a partitioned member misses elections.
+// staysBehind reports whether the member is still behind backup b after catching up with its leader. The member's cached status
+// cannot answer this. It may have been read before the backup was taken, or the member may have missed elections during a
+// network partition.
 func (w *ownerSearch) staysBehind(ctx context.Context, b *Backup) bool {
 	current := *w.member // copy the member, because the goroutines of other stores share it
 	return current.checkCurrent(ctx, 0) == "" && !continues(b, current.Status)

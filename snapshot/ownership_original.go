@@ -9,8 +9,8 @@ import (
 // one of them stops saving. A clone that stops is probably a finished test. An original that stops may be a production outage, so
 // a restore must still offer its backups.
 
-// candidates returns the lineages among which the user must choose for a restore. These are the competing lineages,
-// plus inactive lineages that may belong to the original of a cloned cluster.
+// candidates returns the lineages among which the user must choose for a restore. It includes the lineages that still receive
+// backups. It also includes an inactive lineage if the newest lineage may come from a clone of its cluster.
 func (c *Catalog) candidates(ctx context.Context, current []*lineageSummary) []*lineageSummary {
 	newest := current[len(current)-1]
 	competing := contenders(current)
@@ -26,19 +26,21 @@ func (c *Catalog) mayBeOriginal(ctx context.Context, l, active *lineageSummary) 
 	return isRecent && l.tookTurns(active) && c.original(ctx, l, active) != active
 }
 
-// tookTurns reports whether the clusters of two lineages saved alternately. If the cluster ids differ, as after a restore on new
-// hosts, l must have received at least two backups since the other lineage started. A single backup may be just a late save from
-// the old hosts.
+// tookTurns reports whether the clusters of two lineages saved backups alternately.
+//
+// If the two cluster ids differ, l must also have received at least two backups since the other lineage started. The ids differ
+// after a restore on new hosts, and a single backup in l may then be just a late save from the old hosts.
 func (l *lineageSummary) tookTurns(other *lineageSummary) bool {
 	overlaps := l.isRival(other) && l.wroteDuring(other) && other.wroteDuring(l)
 	return overlaps && (l.head.Cluster.ID == other.head.Cluster.ID || l.savedTwiceDuring(other))
 }
 
-// original returns which of two lineages belongs to the original cluster, or nil if the store fails.
+// original returns which of two lineages belongs to the original cluster rather than to its clone. It returns nil if the store
+// fails.
 //
-// The original is the cluster that has kept the addresses from before the cloning. It normally writes the older lineage, which is
-// also the answer if the addresses do not decide. However, if the clone saved first, the clone continued the older lineage, and
-// the original had to start the younger lineage.
+// The original is the cluster that still has the addresses from before the cloning. It normally writes the older lineage.
+// However, if the clone saved a backup first, the clone continued the older lineage, and the original had to start the younger
+// one. If the addresses do not identify the original, the result is the older lineage.
 func (c *Catalog) original(ctx context.Context, older, younger *lineageSummary) *lineageSummary {
 	if younger.since.Before(older.since) {
 		older, younger = younger, older

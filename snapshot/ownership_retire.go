@@ -17,9 +17,9 @@ func (l *lineageSummary) isRetired() bool {
 	return slices.ContainsFunc(l.head.holds, func(key string) bool { return strings.HasSuffix(key, retireSuffix) })
 }
 
-// RetireOthers records that the other clusters with this name are gone or renamed, so that the name refers to the
-// cluster of b. It returns the retired lineages. Their backups are kept. A new backup in a retired lineage reactivates
-// the lineage.
+// RetireOthers declares that the cluster name now belongs only to the cluster of b, because the other clusters with this name
+// are gone or renamed. It marks their lineages as retired, and returns these lineages. Their backups are kept. A retired
+// lineage becomes active again if it receives a new backup.
 func (c *Catalog) RetireOthers(ctx context.Context, b *Backup, h Hold, random io.Reader) (retired []string, _ error) {
 	others, err := c.competitors(ctx, b.Cluster.Lineage)
 	if err != nil {

@@ -23,9 +23,9 @@ type lineageSummary struct {
 	isMisdated  bool
 }
 
-// summarizeLineages summarizes each lineage that has a readable ordinary backup, sorted by the date of its newest such backup.
-// The second result holds the unreadable backups of the lineages that have no summary. The manifests that it reads are cached in
-// the given listings.
+// summarizeLineages returns a summary of each lineage that has a readable ordinary backup. The summaries are sorted by the date
+// of the newest such backup. The second result holds the unreadable backups of the remaining lineages. As a side effect,
+// summarizeLineages caches the manifests that it reads in the given listings.
 func (c *Catalog) summarizeLineages(ctx context.Context, listed []Listing) (all []*lineageSummary, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
@@ -83,8 +83,9 @@ func (l *lineageSummary) add(b *Backup) {
 
 // addLogs advances each lineage's last write time to the end of its change log.
 //
-// It skips the lineages that have the same cluster id as the live cluster's own lineage, if that is given. The live cluster
-// itself may have written to their logs, before the capture of its changes noticed the new lineage.
+// The last argument is the live cluster's lineage, or nil. Lineages with the same cluster id as that lineage are skipped,
+// because the latest entries in their logs may come from the live cluster itself. When a cluster starts a new lineage, etcdha
+// keeps writing the old change log until it notices the new lineage.
 func (c *Catalog) addLogs(ctx context.Context, all []*lineageSummary, own *lineageSummary) error {
 	for _, l := range all {
 		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
@@ -114,9 +115,9 @@ func (l *lineageSummary) savedTwiceDuring(other *lineageSummary) bool {
 	return l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
 }
 
-// Bounds on how long a lineage can go without backups before it is considered ended. Within the bounds, a lineage ends
-// when it misses two backups while another lineage continues. The lower bound allows for a short outage. The upper
-// bound allows for weekly backups, and for gaps that pruning has widened.
+// These constants limit how long a lineage can go without backups before it counts as ended. Normally, a lineage ends when it
+// misses two backups while another lineage continues. The lower limit keeps a short outage from ending a lineage. The upper
+// limit is long enough for weekly backups, and for gaps between backups that pruning has widened.
 const (
 	minSilence = 2 * 24 * time.Hour
 	maxSilence = 8 * 24 * time.Hour
@@ -153,8 +154,8 @@ func (l *lineageSummary) isRival(other *lineageSummary) bool {
 	return isRecorded || overlaps
 }
 
-// ranBeside reports whether the cluster of l ran at the same time as the cluster of the given lineage. The caller must know that
-// the second cluster is running now.
+// ranBeside reports whether the cluster of l ran at the same time as the live cluster. The argument must be the lineage of a
+// cluster that is known to be running now.
 func (l *lineageSummary) ranBeside(live *lineageSummary) bool {
 	ranMeanwhile := l != live && l.wroteDuring(live) && !l.isSplitByLoss(live)
 	return ranMeanwhile || l.isRival(live)
@@ -174,7 +175,8 @@ func (b *Backup) IsRivalOf(own *Backup) bool {
 	return theirs.isRetired() || b.Origin != nil && theirs.isRival(ours)
 }
 
-// isUnrelated reports whether one lineage started while the other was in use, without being restored from it.
+// isUnrelated reports whether one of the two lineages started while the other was in use, and its cluster was not restored from
+// the other lineage.
 func (l *lineageSummary) isUnrelated(other *lineageSummary) bool {
 	if l.head.Origin == nil && other.head.Origin == nil {
 		distance := l.head.Revision - other.head.Revision
@@ -205,7 +207,8 @@ func (c *Catalog) current(all []*lineageSummary) []*lineageSummary {
 	return dropUnlessAll(all, func(l *lineageSummary) bool { return c.IsFarFuture(l.trusted.Started) })
 }
 
-// contenders returns the newest lineage and the lineages that still compete with it, oldest first.
+// contenders returns the lineages that still receive backups: the newest lineage, and those of other active clusters with the
+// same name. The result is sorted oldest first.
 func contenders(current []*lineageSummary) []*lineageSummary {
 	return slices.DeleteFunc(slices.Clone(current), func(l *lineageSummary) bool {
 		newest := current[len(current)-1]

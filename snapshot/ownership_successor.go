@@ -33,7 +33,8 @@ func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 		b.ID, b.Writer())
 }
 
-// hasAddressOf reports whether the member's cluster has any client URL that o records. Loopback URLs match only on the same host.
+// hasAddressOf reports whether any client URL of the member's cluster also appears in o. A loopback URL counts only if o was
+// recorded on the same host.
 func (m *Member) hasAddressOf(o Origin) bool {
 	host, _ := os.Hostname()
 

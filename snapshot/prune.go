@@ -43,8 +43,8 @@ type PrunePlan struct {
 	// isShared is set if another cluster may still use the same cluster name.
 	isShared bool
 
-	// forked is the time before which backups may belong to another cluster with the same name. It is zero if there are
-	// no such backups.
+	// forked is a cutoff time: older backups may belong to another cluster with the same name. It is zero if all backups belong
+	// to this cluster.
 	forked time.Time
 
 	// proven is the newest trusted backup that has passed a full verification or a rehearsal, or nil.
@@ -53,7 +53,8 @@ type PrunePlan struct {
 	// retained lists the backups that the plan would keep even if they were not locked.
 	retained []*Backup
 
-	// reliedOn maps the id of each backup to be removed to the backups that must still exist at its removal.
+	// reliedOn is keyed by the ids of the backups that the plan removes. Each value lists the backups that must still exist for
+	// that removal to be safe.
 	reliedOn map[string][]*Backup
 }
 
@@ -77,10 +78,9 @@ func (p *PrunePlan) Remove() []PruneDecision {
 	return slices.DeleteFunc(slices.Clone(p.Decisions), func(d PruneDecision) bool { return d.Keep })
 }
 
-// PlanPrune decides which backups of one lineage to remove. It uses the catalog's lineage, or the newest lineage if
-// none is set. In the second case, [retention.Policy.Lineages] can also remove earlier lineages. If several clusters
-// save under the same name, PlanPrune needs the live cluster to choose the lineage; see [Catalog.Connect] and
-// [ErrOtherCluster].
+// PlanPrune decides which backups of one lineage to remove. It prunes c.Lineage if that is set. Otherwise it prunes the newest
+// lineage, and also removes earlier lineages that have expired under [retention.Policy.Lineages]. If several clusters save
+// under the same name, PlanPrune needs the live cluster to choose the lineage; see [Catalog.Connect] and [ErrOtherCluster].
 //
 // The last backup before each change of the members' addresses is kept for 30 days; see [Manifest.HasOtherAddresses].
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
@@ -183,9 +183,11 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	return nil
 }
 
-// newestLineage returns the lineage of the newest ordinary backup that is not dated in the future. If there is no such
-// backup, it uses the first backup. It fails if another lineage has a newer, unreadable backup. That lineage may be
-// current, so the caller has to choose.
+// newestLineage returns the lineage of the newest ordinary backup that is not dated in the future. If there is no such backup,
+// it returns the lineage of the oldest backup.
+//
+// It fails if another lineage has a backup that is newer but unreadable. The cluster may be using that other lineage, so the
+// caller has to choose.
 func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, error) {
 	var newest *Backup
 	for _, b := range all { // oldest first
@@ -321,15 +323,14 @@ func (p *PrunePlan) addReliedOn(group []retention.Decision, byID map[string]*Bac
 	}
 }
 
-// reliedOn maps the id of each backup to be removed to the ids of the kept backups that make
-// its removal safe. There are at most four, regardless of the policy:
+// reliedOn determines which kept backups make each removal safe. The result maps the id of a backup that the plan removes to
+// the ids of these kept backups. Whatever the policy, a removal relies on at most four backups:
 //
-//   - The next newer kept backup. If a rule keeps the newest backup of the same hour, day,
-//     week, month or year, the next newer kept backup is also in that period. While it
-//     exists, the period has a backup.
+//   - The first kept backup after the removed backup. If a calendar rule covers the removed backup's hour, day, week, month or
+//     year, this kept backup is in the same period. As long as it exists, the period has a backup.
 //   - The newest backup. It is one of the last N, and --keep-within is measured from it.
-//   - The newest re-verified backup and the newest rehearsed backup. While they exist, the
-//     cluster has a backup that is known to be good.
+//   - The newest re-verified backup and the newest rehearsed backup. As long as they exist, the cluster has a backup that is
+//     known to be good.
 //
 // Backups that have failed a check or are dated in the future satisfy no rule.
 func reliedOn(plan []retention.Decision, now time.Time) map[string][]string {

@@ -36,8 +36,8 @@ func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (input
 	return inputs, problems, group.Wait()
 }
 
-// retentionInput collects the facts about b that the retention policy needs. Suspicious backups are treated as a
-// separate lineage. The user may still accept them, but they must not displace trusted backups.
+// retentionInput collects the facts about b that the retention policy needs. It assigns suspicious backups to a separate
+// lineage, so that they cannot displace trusted backups. They are still worth keeping, because the user may accept them later.
 func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Backup, error) {
 	in := retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Emergency: b.Kind == KindEmergency}
 	in.Revision = b.Period().Last

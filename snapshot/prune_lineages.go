@@ -33,9 +33,11 @@ func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time
 	p.Others = slices.DeleteFunc(p.Others, func(o OtherLineage) bool { return o.Backups == 0 })
 }
 
-// checkExpired returns an error that says why a lineage must be kept. If the lineage has expired, it returns the change log to
-// remove, which may be nil. If the change log must be kept, the backups are kept too. A prune finds a lineage by its backups, so
-// it could never remove a log that has none.
+// checkExpired checks whether a lineage has expired. If so, it returns the lineage's change log for removal, or nil if there is
+// nothing to remove. Otherwise it returns an error that says why the lineage must be kept.
+//
+// If the change log must be kept, the backups are kept too. A prune finds lineages only through their backups, so a log without
+// backups would never be removed.
 func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, newest *Backup, keep time.Duration) (*storage.Leftover, error) {
 	isRecent := func(end time.Time) bool { return p.proven.Started.Sub(end) <= keep }
 	switch {
@@ -109,8 +111,9 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 	return nil
 }
 
-// keptForMoves returns the ids of the backups that retention keeps because the members' addresses changed. The parameter named
-// next is a backup of a later lineage. An address change between the lineage's last backup and that backup counts too.
+// keptForMoves returns the ids of the backups that must be kept because the members' addresses changed after them. To detect a
+// change after the lineage's last backup, it compares that backup with the argument named next, which is a backup of a later
+// lineage.
 func keptForMoves(own []*Backup, inputs []retention.Backup, next *Backup, now time.Time) map[string]bool {
 	moved := neededForMoves(own, next, now)
 	kept := make(map[string]bool)

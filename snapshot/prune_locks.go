@@ -12,8 +12,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// retained returns the backups that the policy would keep even if they were not locked. Only the locks of these backups are
-// extended. If a backup that is kept only for its lock got an extension, the lock would never expire.
+// retained returns the backups that the policy would keep even if they were not locked. Only their locks are extended.
+// Extending the locks of all kept backups would keep them forever, because a lock is itself a reason to keep a backup.
 func retained(inputs []retention.Backup, byID map[string]*Backup, policy retention.Policy, now time.Time) (kept []*Backup) {
 	inputs = slices.Clone(inputs)
 	for i := range inputs {

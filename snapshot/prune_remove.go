@@ -19,8 +19,8 @@ var ErrChanged = errors.New("changed since the plan was made")
 
 // ApplyOptions are the options of [PrunePlan.ApplyAll]. Every field may be nil.
 type ApplyOptions struct {
-	// MayAct is called right before the manifest of each backup is deleted, and before
-	// each leftover is checked again. An error ends the prune.
+	// MayAct can end the prune by returning an error. It is called right before each backup's manifest is deleted. For a
+	// leftover, it is called before the final check that precedes the removal.
 	MayAct func() error
 
 	Done func(name string, err error) // called after each backup and leftover
@@ -120,8 +120,10 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 // removalBatchSize is the number of backups that are removed concurrently. Each removal takes about ten sequential requests.
 const removalBatchSize = 16
 
-// removeBatch removes backups concurrently and returns one error per backup. The parameter named stale says why the plan is out
-// of date, or is nil. If it is set, nothing is removed. The caller passes the second result in that parameter on the next call.
+// removeBatch removes backups concurrently and returns one error per backup.
+//
+// The second result is non-nil if the plan has turned out to be out of date. The caller passes this error to the next call, in
+// the parameter named stale, and that call then removes nothing.
 func (p *PrunePlan) removeBatch(ctx context.Context, batch []PruneDecision, stale error, mayAct func() error) (errs []error, _ error) {
 	errs = make([]error, len(batch))
 	outdated := make([]error, len(batch))

@@ -10,9 +10,11 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// These constants describe the checksum at the end of a record (a manifest, report or hold).
-// A record is indented JSON. Its last field is the SHA-256 of all bytes before the preceding
-// comma. Nothing else would detect a flipped bit in a record. To compute the checksum by hand:
+// These constants describe the checksum at the end of a record (a manifest, report or hold). Without the checksum, nothing
+// would detect a flipped bit in a record.
+//
+// A record is indented JSON, and the checksum is its last field. The checksum is the SHA-256 of the record up to, but not
+// including, the comma before that field. To compute it by hand:
 //
 //	head -c -83 manifest.json | sha256sum
 const (

@@ -84,9 +84,11 @@ func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 	return fmt.Errorf("save the %s report of backup %s: %w", r.Kind, b.ID, storage.ErrExist)
 }
 
-// Examined returns when the newest report of the given kinds was written, or zero if unknown. It normally takes the time from the
-// report's name. That time can be in the future, because each name must sort after the earlier names, even those from a wrong
-// clock. In that case, Examined reads the time from the report itself.
+// Examined returns when the newest report of the given kinds was written, or zero if unknown.
+//
+// It normally takes the time from the report's name. If that time is in the future, Examined reads the time from the report's
+// content instead. A name can have a future time because it must sort after the names of all earlier reports, even if a wrong
+// clock produced those names.
 func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (time.Time, error) {
 	at := b.ReportedAt(kinds...)
 	if !c.IsFuture(at) {
@@ -113,8 +115,8 @@ func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (tim
 	return time.Time{}, nil
 }
 
-// storedOnly marks the name of a successful report that checked only the stored bytes. A search for more thorough
-// reports can skip such a report without reading it. Earlier etcdha versions did not add this marker.
+// storedOnly appears in the name of a successful report that checked only the stored bytes, and not the db inside them. A
+// search for more thorough reports can skip such a report without reading it. Earlier etcdha versions did not add this marker.
 const storedOnly = "stored-"
 
 func (r *Report) label() string {

@@ -126,8 +126,8 @@ func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search)
 		}
 	}
 
-	// Use the time in the backup's id, which is in whole seconds. Users copy times in whole seconds, and a more precise start time
-	// would be later than the copied time.
+	// Compare with the time in the backup's id, which is in whole seconds. Users copy a backup's time without the fraction of a
+	// second. The exact start time would be later than the copied time, and the backup would not match.
 	if !until.IsZero() {
 		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.began().After(until) })
 	}

@@ -44,7 +44,8 @@ type SaveOptions struct {
 	// Missing describes in words which revisions a salvaged snapshot lacks. Setting it implies Emergency.
 	Missing string
 
-	// Lineage is the lineage to use if no store has a backup that the cluster continues. If it is "", a new lineage starts.
+	// Lineage is a fallback for the lineage of the new backup. It is used only if the cluster continues no backup in any of the
+	// stores. If it is "", a new lineage starts in that case.
 	Lineage string
 
 	// NewLineage forces a new lineage and marks the backup as suspicious. Set it if the cluster continues its last
@@ -60,8 +61,8 @@ type SaveOptions struct {
 	Log      *slog.Logger
 	Progress func(done, total int64) // reports progress in bytes; may be nil
 
-	// Waiting is an optional hook that is called when only the uploads remain. Its argument is a function that returns a progress
-	// text. The hook may use that function until Save calls the stop function that the hook returns.
+	// Waiting is an optional hook that Save calls when it starts to wait for the remaining uploads. The hook can call state to
+	// get a description of their progress. It must stop doing so when Save calls the returned stop function.
 	Waiting func(state func() string) (stop func())
 
 	Version string // the etcdha version, recorded in the manifest

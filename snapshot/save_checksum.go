@@ -8,12 +8,13 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// startChecksum starts a fast checksum of the snapshot and returns its writer. The caller must feed the snapshot, including the
-// trailer, to this writer in the same pass that computes the SHA-256. A checksum that is computed later from the spool would
-// prove nothing, because the spool could have changed.
+// startChecksum starts a fast checksum of the snapshot. The caller must write the snapshot, including the trailer, to the
+// returned writer while it computes the snapshot's SHA-256. Computing the checksum later from the spool file would prove
+// nothing, because the file could have changed by then.
 //
-// The checksum shows that a stored object decodes to the original bytes, at far less cost than a second SHA-256. It is
-// never stored. It need not resist forgery, because the stored object is also verified by its own SHA-256.
+// The save uses the checksum to confirm that an uploaded object decodes to the original bytes. This costs far less than a
+// second SHA-256. The checksum is never stored. It need not resist forgery, because the uploaded object is also verified by its
+// own SHA-256.
 func (s *save) startChecksum() io.Writer {
 	s.checksum = xxhash.New()
 	if len(s.Catalogs) == 0 {

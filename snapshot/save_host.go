@@ -38,8 +38,8 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	return s.upload(ctx, s.stream)
 }
 
-// takeCopy copies the member's db file to the spool and then starts the uploads. Starting them earlier would slow down
-// the copy, for which etcd's writers may be waiting.
+// takeCopy copies the member's db file to the spool and then starts the uploads. Starting them earlier would slow down the
+// copying, and writes to etcd may be blocked until the copying ends.
 func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	c := &hostCopy{checksum: s.startChecksum()}
 	defer c.stop()
@@ -48,15 +48,16 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	}
 	s.received = &c.streamSummary
 
-	// Without a leader, checkOwnsFiles cannot prove that the file belongs to the member, so compare the HashKV instead. Hashing
-	// blocks writes, but a member without a leader has none.
+	// If the member has no leader, checkOwnsFiles cannot prove that the db file belongs to it. Compare the copy with the
+	// member's HashKV instead. Hashing blocks writes, but that does no harm here, because a member without a leader accepts no
+	// writes.
 	leaderless := s.Member.Status.Leader == 0
 	if leaderless {
 		s.LiveHash = LiveOn
 	}
 
 	return s.upload(ctx, func(ctx context.Context) error {
-		if err := s.verify(ctx); err != nil { // needs no digest, so it runs while the copy is being hashed
+		if err := s.verify(ctx); err != nil { // verify needs no digest, so it can run while the copy is still being hashed
 			return err
 		}
 		if err := c.appendTrailer(); err != nil {

@@ -68,9 +68,9 @@ func (c *Catalog) readAncestry(ctx context.Context, m *Member, s *pb.StatusRespo
 	return p, nil
 }
 
-// isIgnorable reports whether a save can continue the given lineage although this backup is unreadable. A backup that was pruned
-// meanwhile is always ignorable. A backup that the store failed to return is ignorable if it is in the given lineage and the
-// cluster has reached the backup's revision.
+// isIgnorable reports whether a save can continue the given lineage although the backup p is unreadable. It can in two cases:
+//   - The backup was pruned in the meantime.
+//   - The store failed to return the backup, but the backup is in the given lineage and the cluster has reached its revision.
 func (p Problem) isIgnorable(lineage string, s *pb.StatusResponse) bool {
 	pruned := errors.Is(p.Err, storage.ErrNotExist)
 	isReached := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
@@ -144,8 +144,8 @@ func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool
 	return err == nil && resp.Header.Revision < last
 }
 
-// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new lineage,
-// because without its raft index, etcdha cannot tell whether the cluster continues it.
+// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new
+// lineage: its raft index is unknown, so etcdha cannot tell whether the cluster continues that backup.
 func newerProblem(problems []Problem, newest *Backup) *Problem {
 	for _, p := range problems {
 		if at, ok := idTime(p.ID); ok && (newest == nil || at.After(newest.Started)) {

@@ -39,8 +39,8 @@ type target struct {
 // errAllStoresFailed ends the stream after every store has failed.
 var errAllStoresFailed = errors.New("every store has failed")
 
-// openTargets chooses the id of the backup, and its lineage in each store. A store that
-// does not answer is a failed target. It is an error only if all targets fail.
+// openTargets chooses the id of the backup, and its lineage in each store. If a store does not respond, its target is marked as
+// failed. openTargets returns an error for this only if all targets have failed.
 func (s *save) openTargets(ctx context.Context) error {
 	if len(s.Catalogs) == 0 {
 		return nil
@@ -163,8 +163,8 @@ func (s *save) upload(ctx context.Context, produce func(context.Context) error) 
 		return uploads, nil
 	}
 
-	// Cancel ctx before ending the spool. Ending the spool makes all uploads fail, and they would otherwise cancel ctx first, with
-	// errAllStoresFailed as the cause.
+	// Cancel ctx before ending the spool, so that err becomes the context's cause. In the opposite order, all uploads would
+	// fail first, and would cancel ctx with errAllStoresFailed.
 	cancel(err)
 	s.spool.End(err)
 	if errors.Is(context.Cause(ctx), errAllStoresFailed) {

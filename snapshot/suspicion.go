@@ -68,17 +68,22 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 	return append([]*Backup{found.Backup}, found.Later()...), nil
 }
 
-// minBump is the smallest revision increase since a backup that indicates a restore with a revision bump. It is only half of the
-// bump that a Kubernetes restore adds, because the restore may have used an older backup with a lower revision. No workload
-// writes this many revisions between two backups.
+// minBump is the threshold for detecting a restore with a revision bump: the revision must have grown by at least this much
+// since a backup. No workload writes this many revisions between two backups.
+//
+// A Kubernetes restore adds twice this amount. The threshold is lower because the restore may have started from an older
+// backup, which has a lower revision.
 const minBump = 500_000_000
 
-// suspicion returns why a new backup may lack the data of its cluster, or "". The parameter named before is the newest trusted
-// backup, or nil. The parameter named lost is true if the cluster continues a lineage of suspicious backups.
+// suspicion returns why the new backup m may lack the data of its cluster, or "". It compares m with the newest trusted backup,
+// given in the parameter named before, which may be nil. The parameter named lost is true if the cluster continues a lineage of
+// suspicious backups.
 //
-// Within a lineage, revisions never decrease, and losing most keys is suspicious only for Kubernetes. A new lineage
-// means that the cluster was restored or bootstrapped on empty disks. A bumped revision shows a deliberate restore,
-// which may legitimately have few keys.
+// If both backups are in the same lineage, the revision cannot have decreased. The loss of most keys is then suspicious only in
+// a Kubernetes cluster.
+//
+// If m is in a new lineage, the cluster was either restored or bootstrapped on empty disks. A bumped revision shows that it was
+// restored on purpose, so m is not suspicious even if it has few keys.
 func suspicion(m *Manifest, before *Backup, lost bool) string {
 	if before == nil {
 		return ""

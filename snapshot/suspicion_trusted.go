@@ -14,8 +14,9 @@ func (c *Catalog) NewestSuspicious(backups []*Backup) *Backup {
 	return lastSuspicious(slices.DeleteFunc(slices.Clone(backups), isOutOfOrder))
 }
 
-// LastTrusted returns the newest trusted backup with the same cluster id as b, or else with any id, or nil. A save
-// compares the cluster with this backup. LastTrusted searches all lineages and does not check signatures.
+// LastTrusted returns the backup with which a save compares the cluster to detect data loss. This is the newest trusted backup
+// with the same cluster id as b. If there is none, it is the newest trusted backup with any cluster id, or nil. LastTrusted
+// searches all lineages and does not check signatures.
 func (c *Catalog) LastTrusted(ctx context.Context, b *Backup) (*Backup, error) {
 	everything := *c
 	everything.Lineage = ""
