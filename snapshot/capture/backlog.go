@@ -7,11 +7,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Limits on the backlog of changes that a capture requests from a member.
+// Limits on the backlog: the past changes that a member must send before the change log is up to date.
 //
-// For every 1,000 revisions that a member sends, it loads the whole remaining backlog into memory, and applies no
-// writes meanwhile (syncWatchers in server/storage/mvcc/watchable_store.go of etcd). A backup contains the same
-// revisions, and does not block writes.
+// A large backlog is costly. Each time the member sends 1,000 revisions, it loads the whole remaining backlog into memory, and
+// applies no writes meanwhile (syncWatchers in server/storage/mvcc/watchable_store.go of etcd). Taking a backup instead saves
+// the same revisions without blocking writes.
 const (
 	maxBacklog      = 10_000 // in revisions
 	maxBacklogBytes = maxReply
@@ -41,8 +41,9 @@ func (t traffic) backlogBytes(revisions, sizeBefore, sizeNow int64) int64 {
 	return min(max(sizeNow-sizeBefore, usual), sizeNow, revisions*maxRevisionBytes)
 }
 
-// shortenBacklog moves the start of the session up to the newest backup, if sending the earlier revisions would be too
-// costly for the member. It returns a *backupNeeded if the remaining backlog calls for a new backup.
+// shortenBacklog checks whether it would be too costly for the member to send all changes since the end of the log. If so, the
+// session skips the changes that the newest backup already contains. If the remaining changes are still too costly,
+// shortenBacklog returns a *backupNeeded.
 func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) error {
 	status, err := s.member.status(ctx)
 	if err != nil {
@@ -67,8 +68,8 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 		s.start = start{after: saved}
 	}
 
-	// Do not ask for another backup right after a successful backup. After a failed backup, read the backlog if it is
-	// merely long, but not if it is large in bytes.
+	// Do not ask for another backup right after a successful backup. Right after a failed backup, ask again only if the backlog
+	// has too many bytes. If it merely has too many revisions, read it from the member.
 	needsBackup := isLong() && !s.justSaved
 	if needsBackup || isLarge() && !s.justRenewed {
 		return &backupNeeded{reason: fmt.Sprintf("catching up on %d revisions since revision %d would slow down the member",
@@ -78,8 +79,8 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 	return nil
 }
 
-// awaitStore checks whether a store that rejected a segment accepts a write of the same size again, and returns an
-// error if not. Without this check, each new session would make the member read and send the same backlog.
+// awaitStore returns an error if the store has rejected a segment and still rejects a test object of the same size. Without
+// this check, each new session would make the member send the same changes again, only to fail to store them.
 func (c *capture) awaitStore(ctx context.Context) error {
 	if c.rejectedBytes == 0 || c.log == nil {
 		return nil

@@ -71,8 +71,9 @@ func (s *session) findOwnership(ctx context.Context) (*snapshot.Ownership, error
 	return s.Catalog.Whose(ctx, m, nil)
 }
 
-// checkSharedName returns a *backupNeeded if another cluster saves backups under the same name, and no backup shows yet
-// that both clusters are running. It asks only once per base backup, so that failing backups do not stop the capture.
+// checkSharedName returns a *backupNeeded if another cluster saves backups under the same name, and no backup records this yet.
+// It does not repeat the request until the cluster has a newer backup. Otherwise, backups that keep failing would keep changes
+// from being captured.
 func (s *session) checkSharedName() error {
 	if !s.ownership.NeedsBackup || s.sharedNameBase == s.ownership.Newest.ID {
 		return nil
@@ -102,8 +103,9 @@ func (c *capture) highestBackup(ctx context.Context, latest *snapshot.Backup) (*
 	return latest, err
 }
 
-// maxClockWait is the longest time that a capture waits for its clock to pass the date of another host's backup. It is
-// well below the five minutes of history that Kubernetes keeps, so the wait leaves no gap in the log.
+// maxClockWait limits a wait that is needed when another host's backup is dated in the future: the next backup is delayed until
+// the local clock passes that date. The limit is well below the five minutes of history that Kubernetes keeps, so the wait
+// leaves no gap in the change log.
 const maxClockWait = time.Minute
 
 // maxOvertakes limits the attempts to take a backup that is newer than the backups of all other lineages. Nothing is
@@ -111,9 +113,9 @@ const maxClockWait = time.Minute
 // same name can keep adding backups.
 const maxOvertakes = 4
 
-// checkNewest returns a *backupNeeded if another lineage has a later backup than base. This happens when a restore is
-// undone, or when the local clock is behind. It matters because, once the cluster is lost, the newest backup decides
-// which lineage is restored.
+// checkNewest returns a *backupNeeded if another lineage has a backup with a later date than the given backup. This happens
+// when a restore is undone, or when the local clock is behind. If the cluster were lost now, a restore would pick that other
+// lineage, because it has the newest backup.
 func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *snapshot.Ownership) error {
 	listed, err := c.Catalog.Index(ctx)
 	if err != nil {
@@ -202,9 +204,9 @@ func (s *session) merge(ctx context.Context) *changelog.Index {
 	return index
 }
 
-// backupNames returns a list of names that changes when the cluster's backups change. The list includes every lineage.
-// It includes backups and their newest reports only for lineages with this cluster's id, because no other lineage can
-// belong to the cluster.
+// backupNames returns a list of names that the caller compares over time to notice changes in the cluster's backups. The list
+// names every lineage. For lineages with this cluster's id, it also names each backup and its newest report. Backups in other
+// lineages are omitted, because they cannot belong to the cluster.
 func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 	for dir, err := range storage.ListDir(ctx, s.Catalog.Store, s.Catalog.Cluster+"/") {
 		var listed []snapshot.Listing

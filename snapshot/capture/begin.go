@@ -80,7 +80,8 @@ func (s *session) findStart(ctx context.Context) error {
 		return err
 	}
 
-	// Read the cluster's revision after listing the log. In this order, a cluster is never behind its own log.
+	// Read the cluster's revision after listing the log. In the opposite order, the log could grow in between, and the cluster
+	// would seem to be behind its own log.
 	s.head, s.compacted, err = s.member.history(ctx, 0)
 	if err != nil {
 		return err

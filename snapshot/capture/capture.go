@@ -87,7 +87,8 @@ type capture struct {
 	// abandonedSegment is the number of a segment after which a watch cannot resume, or 0 if there is none.
 	abandonedSegment int64
 
-	// justSaved is true if a backup was attempted and no session has started since. Another backup would not help.
+	// justSaved is true if a backup was attempted and no session has started since. In this state, another backup would not
+	// help.
 	justSaved bool
 
 	// overtakes counts the backups that checkNewest has requested since the last session; see [maxOvertakes].

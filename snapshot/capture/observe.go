@@ -24,8 +24,8 @@ type observation struct {
 }
 
 const (
-	// listPerLease is the delay between two listings of the leases, per lease. It limits the traffic to 1,000 leases
-	// (12 KB) per second.
+	// listPerLease scales the delay between two requests for the list of leases: the delay is this duration times the number of
+	// leases. This limits the traffic to 1,000 leases (12 KB) per second.
 	listPerLease = time.Millisecond
 
 	// hashEvery is the minimum time between two HashKV requests. A member applies no writes while it computes the hash.
@@ -70,8 +70,8 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 		}
 		o.sizeInUse = status.DbSizeInUse
 
-		// Read the revision after listing the leases. If a lease is missing from the list, the revision then includes
-		// the deletion of its keys.
+		// Read the revision after listing the leases. If a lease had ended before the listing, its keys are then already
+		// deleted at this revision.
 		o.revision, o.compacted, err = s.member.history(ctx, compacted)
 		if err != nil {
 			return err

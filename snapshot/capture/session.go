@@ -25,8 +25,8 @@ const (
 	// stopping capture waits for its last segment.
 	putTimeout = 30 * time.Second
 
-	// maxDelay is the tolerated delay in receiving a revision, before its segment is marked as late. Two intervals are
-	// added, because confirming that the watch is up to date takes that long.
+	// maxDelay is how long a revision may take to arrive before its segment is marked as late. The actual limit is maxDelay
+	// plus two segment intervals, because it takes two intervals to confirm that the watch is up to date.
 	maxDelay = 1500 * time.Millisecond
 
 	// stallTimeout is how long a watch may send nothing although the cluster has newer revisions.

@@ -38,7 +38,7 @@ type Header struct {
 	// Until is the end of the period that the segment covers. No later segment holds a change that is known to be older.
 	Until time.Time `json:"until"`
 
-	// Late reports that the capture may have received the revisions with a delay of several seconds or more.
+	// Late is true if the revisions may have reached etcdha several seconds or more after etcd wrote them.
 	Late bool `json:"late,omitempty"`
 
 	// Check is the checksum of revision Last, as computed by [Check]. It is "" if that revision is not in the log.

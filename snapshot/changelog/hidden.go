@@ -64,8 +64,8 @@ type hiddenObject struct {
 	from, to int64
 }
 
-// worthSkipping is the number of deleted segments above which it pays to restart a listing after them. This many
-// segments fill one page of a listing.
+// worthSkipping is a threshold for skipping deleted segments in a listing. If more segments than this can be skipped, it is
+// cheaper to start a new listing after them. This many segments fill one page of a listing.
 const worthSkipping = 500
 
 // walk lists the object versions after segment w.covered. It stops early to skip the deleted parts of a large merged

@@ -12,7 +12,8 @@ func (l *Log) IsLocked(ctx context.Context, s Span) (bool, error) {
 	return l.isLocked(ctx, s.objects[len(s.objects)-1])
 }
 
-// FirstLocked returns the last revision in the oldest locked object, or limit if that is lower or no object is locked.
+// FirstLocked returns the last revision in the oldest locked object, capped at the given limit. If no object is locked, it
+// returns the limit.
 func (l *Log) FirstLocked(ctx context.Context, index *Index, limit int64) (int64, error) {
 	for _, span := range index.Spans {
 		for _, o := range span.objects {

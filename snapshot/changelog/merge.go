@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// MergeAtOnce is the number of objects that are merged into one. Merging has two levels: first segments are merged,
-	// and later the resulting objects, so each byte is written three times. With a segment every 750 ms, a final object
-	// covers 51 minutes, which makes 850 objects a month.
+	// MergeAtOnce is the number of objects that are merged into one. Segments are merged into larger objects, and these objects
+	// are later merged once more, so each byte is written three times. With a segment every 750 ms, a final object covers 51
+	// minutes, which makes 850 objects a month.
 	MergeAtOnce = 64
 
 	// maxMerged is the maximum size of a merged object in bytes. The size matters because reading one segment requires
 	// reading all earlier segments in the same object.
 	maxMerged = 256 << 20
 
-	// keptSingle is the number of newest segments that are not merged. Followers can find these segments by number,
-	// without a listing. A stale writer that resumes after a suspension collides with them, and cannot overtake the
-	// log.
+	// keptSingle is the number of newest segments that are not merged. A reader that follows the log can fetch these segments
+	// by number, without a listing. They also stop an outdated writer that resumes after being suspended: its next segment
+	// number is still taken, so its write fails.
 	keptSingle = 16
 )
 

@@ -29,12 +29,12 @@ func (s Span) Reaches(at time.Time) bool {
 	return slices.ContainsFunc(s.objects, func(o *object) bool { return !o.Until.Before(at) })
 }
 
-// Reading is the state of a log at a requested time, as measured by the capture's clock.
+// Reading is the state of a log at a requested time. Times are measured by the clock of the process that wrote the log.
 type Reading struct {
 	Revision int64 // highest revision received by the requested time
 
-	// Late is set if the next revision may also have been written before the requested time. In that case the capture
-	// was stopped or slow until Late, or its clock jumped forward to Late.
+	// Late is nonzero if the next revision may also have been written before the requested time, although it was received
+	// later. The log's writer was stopped or slow until the time in this field, or its clock jumped forward to that time.
 	Late time.Time
 }
 
