@@ -4,8 +4,8 @@ package dbfile
 // goroutine costs more time than it saves.
 const minParallelPages = 4096
 
-// halves walks the two halves of the tree at root in parallel. It calls pair for each key-value pair under the first
-// half of the root's children, and secondHalf for the remaining pairs.
+// halves walks the two halves of the tree at root in parallel. It splits the root's children into two groups. The first
+// callback receives the key-value pairs under the first group, and the second callback receives the remaining pairs.
 func (w *walk) halves(root pageID, depth int, pair, secondHalf pairFunc) error {
 	p, err := w.read(singlePage(root), depth)
 	if err != nil {

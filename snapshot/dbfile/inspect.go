@@ -241,7 +241,7 @@ func (i *inspection) finish() (*Report, error) {
 		return nil, corruptRecord("the db has more key deletions than key creations")
 	}
 	if i.hasBump {
-		r.TotalKeys++ // etcdutl counts the marker of a revision bump as the key ""
+		r.TotalKeys++ // etcdutl counts the empty record of a revision bump as a key named ""
 	}
 
 	r.Hash = i.hash.sum

@@ -65,10 +65,12 @@ func (c *Content) correctMembers(key, value []byte) error {
 
 // isCurrent reports whether the raft configuration is known to describe the members listed in c.
 //
-// A restore replaces the members, but keeps the old cluster's raft configuration until the next membership change.
-// Comparing ids does not always reveal this: a single member can be restored as the first of three, with its old id. So
-// isCurrent also requires proof of a membership change: a learner, a removed member, or two members with the same peer
-// URL. A restore leaves none of these.
+// A restore replaces the members, but keeps the old cluster's raft configuration until the next membership change. Comparing
+// member ids does not always reveal an outdated configuration. For example, when a one-member cluster is restored as three
+// members, the first member can keep its old id.
+//
+// So isCurrent also requires proof of a membership change: a learner, a removed member, or two members with the same peer URL.
+// A freshly restored cluster has none of these.
 func (raft confState) isCurrent(c *Content) bool {
 	hasChanged := c.Removed > 0
 	ids := make(map[uint64]bool)

@@ -21,9 +21,9 @@ const (
 
 	elementIsBucket = 0x01
 
-	// maxRun is the maximum size in bytes of a page together with its overflow pages. bbolt puts at most three
-	// oversized values in one page, and etcd supports requests of 10 MiB. The limit is eight times those 30 MiB, and
-	// still fits in memory.
+	// maxRun is the maximum size in bytes of a page together with its overflow pages. A real page needs at most 30 MiB: bbolt
+	// puts at most three oversized values in one page, and etcd supports requests of 10 MiB. The limit is eight times as much,
+	// and still fits in memory.
 	maxRun = 256 << 20
 )
 

@@ -109,9 +109,9 @@ func (r *Record) parseKeyValue(b []byte) error {
 	return nil
 }
 
-// parseFields calls field for every field of a protobuf message, which must contain only integers and byte strings. For
-// an integer, the bytes argument is nil. parseFields returns an error if the message is malformed, or if field returns
-// false.
+// parseFields calls the callback for every field of a protobuf message, which must contain only integers and byte strings. For
+// an integer, the callback's bytes argument is nil. parseFields returns an error if the message is malformed, or if the
+// callback returns false.
 func parseFields(b []byte, field func(num protowire.Number, bytes []byte, varint int64) bool) error {
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)

@@ -40,7 +40,7 @@ type bounds struct{ min, max []byte }
 // readFunc walks one bucket, as [walk.bucket] does.
 type readFunc func(pair pairFunc, secondHalf ...pairFunc) error
 
-// buckets calls visit for each top-level bucket. visit must call read.
+// buckets calls the callback for each top-level bucket. The callback must call the readFunc that it is given.
 func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	return w.tree(singlePage(w.file.meta.root), bounds{}, nil, 0, func(where pageID, e element, depth int) error {
 		if !e.isBucket {
@@ -52,8 +52,9 @@ func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	})
 }
 
-// bucket walks the bucket whose header is in value, and calls pair for each key >= from. If secondHalf is given and the
-// db is large, the two halves of the bucket are walked in parallel, and secondHalf receives the later keys.
+// bucket walks one bucket, given the value that holds its header. It calls the first callback for each key >= from. If the
+// optional second callback is given and the db is large, the two halves of the bucket are walked in parallel, and the second
+// callback receives the later keys.
 func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, secondHalf ...pairFunc) error {
 	if len(value) < bucketSize {
 		return corrupt(where, "bucket header is too short: %d bytes", len(value))
@@ -81,8 +82,8 @@ func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc
 	return w.leaf(where, p, bounds{}, depth+1, w.pairs(from, pair))
 }
 
-// pairs returns a leafFunc that passes a bucket's elements to pair. The leafFunc also walks nested buckets, to check
-// their structure.
+// pairs returns a leafFunc that passes a bucket's elements to the given callback. The leafFunc also walks nested buckets, to
+// check their structure.
 func (w *walk) pairs(from []byte, pair pairFunc) leafFunc {
 	return func(where pageID, e element, depth int) error {
 		if !e.isBucket {

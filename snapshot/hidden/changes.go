@@ -98,8 +98,8 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	return nil
 }
 
-// withoutPruned drops the leading versions that a regular prune may have deleted. These versions predate the newest
-// backup, and were hidden only after their locks had expired.
+// withoutPruned drops object versions from the start of the list if a regular prune may have deleted them. This is the case for
+// a version that predates the newest backup, and was deleted only after its lock had expired.
 func (v *View) withoutPruned(ctx context.Context, found []storage.Version, newest time.Time) ([]storage.Version, error) {
 	for !v.All && len(found) > 0 && found[0].Modified.Before(newest) {
 		if until, err := v.brokenLock(ctx, found[0]); err != nil || !until.IsZero() {

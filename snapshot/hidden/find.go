@@ -174,10 +174,11 @@ func (v *View) findHiddenObjects(ctx context.Context, s *backupVersions) (Backup
 	return b, nil
 }
 
-// addHidden adds to b the oldest version of an object that was hidden despite a lock. If b already has a hidden object,
-// no lock is required, because a restore needs all objects of the backup.
+// addHidden adds the oldest version of an object to b, if that version was deleted or overwritten while locked. Once b has one
+// such object, addHidden also adds unlocked versions, because a restore needs all objects of the backup.
 //
-// Versions hidden before the backup's commit time belong to an earlier attempt, and are skipped.
+// It skips versions that were hidden before the backup's commit time, because they belong to an earlier attempt to store the
+// backup.
 func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Version, commit time.Time) error {
 	for _, o := range versions {
 		if !o.Hidden.IsZero() && o.Hidden.Before(commit) {

@@ -22,8 +22,8 @@ import (
 // beforePassword matches the part of a long-form k3s token that precedes the password: the CA hash and the user name.
 var beforePassword = regexp.MustCompile(`^K10[0-9a-f]*::[^:]*:`)
 
-// bootstrapConfigs returns the EncryptionConfigurations in the db's k3s bootstrap data. It decrypts the data with the
-// given files that are named "token".
+// bootstrapConfigs returns the EncryptionConfigurations in the db's k3s bootstrap data. To decrypt the data, it takes the
+// server token from each given file whose name is "token".
 func bootstrapConfigs(ctx context.Context, db *dbfile.File, files map[string][]byte) (configs [][]byte, err error) {
 	passwords := make(map[string]string) // keyed by the etcd key of the bootstrap data
 	for name, content := range files {

@@ -64,8 +64,8 @@ type Extracted struct {
 	// or if no deletion is known.
 	Deletion int64
 
-	// Cascade is the revision at which a namespace deletion started that removed selected objects. Only namespaces that
-	// exist at the extracted revision are considered. It is 0 if there is no such deletion.
+	// Cascade is set if selected objects were removed because their namespace was deleted. It is the revision at which the
+	// namespace deletion started, or 0 if there was none. Only namespaces that exist at the extracted revision are considered.
 	Cascade int64
 
 	defined  map[string]bool // API groups of the CustomResourceDefinitions written so far

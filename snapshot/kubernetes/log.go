@@ -54,7 +54,8 @@ type LogOptions struct {
 // noisyTypes lists the types that change constantly without any user action.
 var noisyTypes = slices.Concat(recreatedTypes, recreatedByOwner, []string{"endpoints"})
 
-// Log turns the records of a cluster into changes, in one pass. The records can come from several dbs and from a capture.
+// Log turns the etcd records of a cluster into object changes, in one pass. The records can come from several dbs and from the
+// cluster's change log.
 type Log struct {
 	options  LogOptions
 	emit     func([]Change) error
@@ -73,8 +74,9 @@ type heldChange struct {
 	wanted bool // false if the change was complete by [LogOptions.Since]
 }
 
-// maxHeld is the maximum number of changes that a Log buffers, to bound memory use. A namespace deletion stays in the
-// buffer for at least maxHeld/2 further changes, and counts its deleted objects during that time.
+// maxHeld is the maximum number of changes that a Log buffers, to bound memory use. The deletion of a namespace stays in the
+// buffer until at least maxHeld/2 further changes have arrived. Meanwhile, the Log counts the objects that are deleted with the
+// namespace.
 const maxHeld = 4096
 
 // NewLog returns a Log that passes its changes to emit, oldest first, in batches of up to a few thousand. The Log's

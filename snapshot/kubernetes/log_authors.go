@@ -13,8 +13,8 @@ type writer struct {
 	time                 time.Time // in whole seconds; zero for kubectl scale
 }
 
-// recent remembers the authors of the most recently changed objects. Only these objects can be written again within the
-// same second, which their timestamps would not show.
+// recent remembers the authors of the most recently changed objects. It is needed because timestamps have whole seconds, and so
+// cannot reveal a second write within the same second. Objects that were changed longer ago do not have this problem.
 type recent struct{ newer, older map[string]authors }
 
 // maxRecent is the capacity of each of the two maps of recent authors. It exceeds the number of objects that a

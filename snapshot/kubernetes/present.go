@@ -97,8 +97,9 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 	return true, nil
 }
 
-// cleanForReplace is like clean, but prepares o to replace an existing object with kubectl replace. Only fields that
-// clients set should change, so it copies the owner references and controller annotations from the existing object.
+// cleanForReplace is like clean, but prepares o to replace an existing object with kubectl replace. The replacement should
+// change only the fields that clients set. cleanForReplace therefore copies the owner references and controller annotations
+// from the existing object to o.
 func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
 	// Copy these values before o is modified, because both arguments may be the same object.
 	owners := now.GetOwnerReferences()

@@ -88,8 +88,9 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 	return &Timeline{longestInOrder(dropSkewedLeases(points))}, nil
 }
 
-// dropSkewedLeases removes all points of each Lease whose times mostly contradict the other Leases. longestInOrder
-// alone would keep a time that is too early at the start of the history, or too late at its end.
+// dropSkewedLeases finds the Leases whose times mostly contradict the other Leases, and removes all their points.
+// longestInOrder alone would miss two kinds of wrong time, because they are still in order: a time that is too early at the
+// start of the history, and a time that is too late at its end.
 func dropSkewedLeases(points []point) []point {
 	const skew = time.Minute
 

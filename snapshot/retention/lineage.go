@@ -61,8 +61,8 @@ func (l lineage) decide(p Policy, now time.Time) {
 		d.KeepLog = true
 	}
 
-	// This step comes after KeepLog is set, so that a backup kept only for an address change does not retain the log. A
-	// log can be cut only at its start, so such a backup would retain 30 days of changes.
+	// Call keepBeforeMoves only after KeepLog is set, so that a backup kept only for an address change does not get KeepLog. A
+	// change log can be shortened only from its start, so keeping the log after such a backup would retain 30 days of changes.
 	l.keepBeforeMoves()
 	l.keepDuplicates()
 	l.explain(newestProven)

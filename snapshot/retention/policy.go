@@ -31,8 +31,9 @@ type Policy struct {
 	// every backup in the window.
 	Moments time.Duration
 
-	// Lineages is how long an earlier lineage of the cluster is kept after its end. The lineage expires once the newest
-	// lineage has a trusted, proven backup that started at least this much later. Zero keeps earlier lineages forever.
+	// Lineages is how long an earlier lineage of the cluster is kept after its end. The time is measured by backups: the
+	// lineage expires once the newest lineage has a trusted, proven backup that started at least this long after that end. Zero
+	// keeps earlier lineages forever.
 	//
 	// [Plan] ignores this field. Package snapshot applies it.
 	Lineages time.Duration
