@@ -24,8 +24,9 @@ type Kind struct {
 	Credentials Credentials
 	Help        Help
 
-	// Parse validates a URL without opening the store, and returns two forms of the URL. short omits the settings that
-	// have their default value. place contains only the location: two stores with the same place hold the same objects.
+	// Parse validates a URL without opening the store, and returns two forms of the URL. The short form omits the settings that
+	// have their default value. The second form contains only the location: if it is equal for two stores, they hold the same
+	// objects.
 	Parse func(u *url.URL) (short, place string, err error)
 
 	// Opener returns the function that opens stores of this kind.

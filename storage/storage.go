@@ -59,10 +59,11 @@ type Object struct {
 // store that uploads in parts uses this size to choose the part size.
 type Sized interface{ MaxSize() int64 }
 
-// Lasting marks a reader passed to Put whose object may be relied on as soon as it exists.
+// Lasting is an optional interface for a reader passed to Put. It means that others may rely on the object as soon as the
+// object exists.
 //
-// If the context is done before the result is known, Put normally removes the object that it may have created. A
-// Lasting object is kept instead.
+// If the context is done before the result is known, Put normally removes the object that it may have created. A Lasting object
+// is kept instead.
 type Lasting interface{ Lasting() }
 
 // Appended marks a reader passed to Put as a log entry. Log entries are numerous, fit into memory, and are read as soon

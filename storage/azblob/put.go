@@ -138,8 +138,9 @@ func (u *upload) confirm(ctx context.Context, p properties) error {
 	return u.confirmLock(ctx, p)
 }
 
-// confirmLock checks that the blob has the requested immutability policy. Azure may leave a policy unlocked if it was
-// set during the upload, so confirmLock first locks the policy if necessary.
+// confirmLock checks that the blob has the requested immutability policy. Azure has two policy modes, Unlocked and Locked, and
+// may leave a policy Unlocked if it was set during the upload. confirmLock therefore first changes the mode to Locked if
+// necessary.
 func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 	if u.lockMode == blob.ImmutabilityPolicySettingLocked && hasMode(p, blob.ImmutabilityPolicySettingUnlocked) {
 		if _, err := u.blob(u.key).SetImmutabilityPolicy(ctx, u.lockUntil, &blob.SetImmutabilityPolicyOptions{Mode: &u.lockMode}); err != nil {

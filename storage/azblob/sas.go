@@ -23,8 +23,8 @@ func parseSAS(text string) (string, error) {
 	return query.Encode(), nil
 }
 
-// expiryWarning is how long before a SAS expires the store starts to warn. It leaves time to create a new SAS and
-// distribute it to all hosts.
+// expiryWarning is the remaining lifetime of a shared access signature (SAS) below which the store logs a warning. It leaves
+// time to create a new SAS and distribute it to all hosts.
 const expiryWarning = 14 * 24 * time.Hour
 
 // expiryOf returns when a SAS expires. It returns zero if the SAS has no expiry time of its own because it uses a

@@ -63,8 +63,8 @@ func (u *upload) send(ctx context.Context) error {
 		if _, headErr := u.head(ctx, u.key); !errors.Is(headErr, storage.ErrNotExist) {
 			return err
 		}
-		// The server reported a conflict, but the blob does not exist. Azurite mistakes the leftover blocks of a failed
-		// Put for a blob. An upload in blocks does not have this problem.
+		// The server reported a conflict, but the blob does not exist. This happens with the Azurite emulator, which mistakes
+		// the leftover blocks of a failed Put for a blob. Retry as an upload in blocks, which does not have this problem.
 	}
 
 	return u.putBlocks(ctx, content)

@@ -21,7 +21,7 @@ func (s *store) MayLock(ctx context.Context) (bool, error) {
 	}
 
 	p, err := s.client.GetProperties(policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetries: -1}), nil)
-	if code(err) != "" { // the server denies this request to a container SAS, so assume that locks are possible
+	if code(err) != "" { // a SAS limited to one container may not make this request, so assume that locks are possible
 		return true, nil
 	}
 	return value(p.IsImmutableStorageWithVersioningEnabled), storageError(ctx, err)

@@ -45,8 +45,8 @@ func notDirError(name string, fi fs.FileInfo) error {
 	return fmt.Errorf("%s: %w", name, syscall.ENOTDIR)
 }
 
-// actAsOwnerOf calls [actAsOwner] for the cluster directory that contains key. The changed identity must not leak to
-// the store's user: call done before reading from the user's reader or yielding to the user's loop.
+// actAsOwnerOf calls [actAsOwner] for the cluster directory that contains key. Code outside this package must not run with the
+// owner's identity. So call the returned function before reading from a caller's reader or yielding to a caller's loop.
 func (s *Store) actAsOwnerOf(key string) (done func()) {
 	cluster, _, _ := strings.Cut(key, "/")
 	return actAsOwner(filepath.Join(s.root.Name(), cluster))

@@ -307,9 +307,11 @@ func (p *prober) checkRemoval(ctx context.Context) (string, error) {
 // deleteUnlocked tests whether the credentials may delete objects in a store that locks objects. A locked object is useless for
 // this test, because deleting it fails with or without the permission.
 //
-// If the store can delete several objects in one request, deleteUnlocked sends such a request for an object that does not exist.
-// The request still reaches the server, which checks the permission. Otherwise, deleteUnlocked deletes the objects that the
-// store's self-tests have written, because some of them may be unlocked.
+// If the store supports batch deletion, deleteUnlocked sends a batch request for an object that does not exist. The request
+// still reaches the server, which checks the permission.
+//
+// In other stores, deleteUnlocked deletes the objects that the store's self-tests have written, because some of them may be
+// unlocked.
 func (p *prober) deleteUnlocked(ctx context.Context) error {
 	if batch, ok := p.store.(storage.BatchDeleter); ok {
 		return batch.DeleteAll(ctx, []string{path.Join(p.prefix, "missing")})

@@ -110,8 +110,9 @@ func (s *Store) recordMissing(missing missingFeatures, refusal error) {
 
 // withFallbacks sends a request, and retries it with fewer features if the server rejects it.
 //
-// The first retry is unchanged, because the request may have been corrupted in transit. Later retries try each fallback
-// in turn, and the fallback that works is remembered. A checksum that the user explicitly requested is never omitted.
+// The first retry sends the same request again, because the request may have been corrupted in transit. Each later retry omits
+// the next set of features in the fallbacks list. The set that works is remembered. A checksum that the user explicitly
+// requested is never omitted.
 func withFallbacks[T any](s *Store, fallbacks []missingFeatures, send func(missingFeatures) (T, error)) (T, error) {
 	known := s.server.knownMissing()
 	known.checksum = known.checksum && !s.needChecksum

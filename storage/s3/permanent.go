@@ -22,8 +22,8 @@ var (
 		"PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException",
 	}
 
-	// refusedKeyCodes lists the error codes for unknown or expired credentials. These errors are transient if the SDK
-	// renews the credentials.
+	// refusedKeyCodes lists the error codes for unknown or expired credentials. These errors are permanent unless the
+	// credentials are of a kind that the SDK renews.
 	refusedKeyCodes = []string{
 		"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "ExpiredToken", "Unauthorized", codeUnknownUser, codeForbidden,
 	}

@@ -44,8 +44,8 @@ func (s *Store) smallUpload(ctx context.Context, key, text string) (u *upload, c
 	return u, content, err
 }
 
-// putChanged uploads a small test object, after letting change modify the request. It tries no fallbacks, and returns
-// the raw SDK error.
+// putChanged uploads a small test object, and lets the callback modify the request first. It does not retry with fewer features
+// if the server rejects the request, and it returns the raw SDK error.
 func (s *Store) putChanged(ctx context.Context, key string, change func(*s3.PutObjectInput)) error {
 	u, content, err := s.smallUpload(ctx, key, "came later")
 	if err != nil {

@@ -84,9 +84,9 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 	return "a corrupted upload is refused: " + code(err), nil
 }
 
-// completeInParts uploads text as a multipart upload with a single part. The final checksum is computed from the
-// argument summed, so that a test can send a wrong checksum. A failed upload is aborted. The raw SDK error is returned,
-// because callers need its code.
+// completeInParts uploads the given text as a multipart upload with a single part. It computes the final checksum from a
+// separate argument instead of the text, so that a test can send a wrong checksum. It aborts a failed upload, and returns the
+// raw SDK error, because callers need the error code.
 func (s *Store) completeInParts(ctx context.Context, key, text, summed string) error {
 	u, err := s.newUpload(ctx, key, strings.NewReader(summed))
 	if err != nil {

@@ -37,10 +37,10 @@ func Late(ctx context.Context) error {
 	return nil
 }
 
-// Body returns a request body for use with a [Lingering] context. Reads fail as soon as stopped returns an error.
+// Body returns a request body for use with a [Lingering] context. Reads fail as soon as the callback returns an error.
 //
-// The exception is net/http's final read after the end of the content. An error at that point would abort a request
-// that the server still processes.
+// The exception is net/http's final read, which comes after all content was sent. Failing that read would make the client
+// abandon the request, although the server still processes it.
 func Body(content []byte, stopped func() error) io.ReadSeeker {
 	return &body{bytes.NewReader(content), stopped}
 }

@@ -140,8 +140,10 @@ const MinColdSize = 128 << 10
 
 // SuitsColdStorage reports whether the object should go into a cold storage class. Call it after [Upload.First].
 //
-// Cold classes bill for a minimum size and for at least 30 days. They do not suit small objects, [storage.Lasting]
-// records, which are read often, or [storage.Appended] log entries, which are soon merged and deleted.
+// Cold classes bill for a minimum size and for at least 30 days. Three kinds of object do not suit them:
+//   - small objects;
+//   - [storage.Lasting] records, which are read often;
+//   - [storage.Appended] log entries, which are soon merged and deleted.
 func (u *Upload) SuitsColdStorage() bool { return u.Size >= MinColdSize && !u.appended && !u.Lasting }
 
 // SendParts uploads the given first part and then the rest of the content. It calls next for each part in order, and
