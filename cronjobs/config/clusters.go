@@ -57,8 +57,8 @@ type Cluster struct {
 	Budget Budget
 	Jobs   []Job // only jobs with a schedule, in the order of [jobname.All]
 
-	// Files is a hash of the contents of the key files. It makes two Clusters compare as different when a key file has
-	// changed. The caller that watches the key files sets this field.
+	// Files is a hash of the files that hold the encryption and signing keys. When one of these files changes, the hash
+	// makes the new Cluster differ from the old one. The caller that watches the key files sets this field.
 	Files string
 
 	// OfHost is true if programs on this host use this etcd cluster. [Read] leaves it false; a caller that inspects the

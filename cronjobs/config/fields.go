@@ -195,7 +195,7 @@ func subsection(name string, s *shape) key {
 // secret defines the two YAML keys of a secret, such as "password" for the value and "passwordFile" for a file that
 // contains it. Setting either key in a cluster overrides both keys in the "defaults" section.
 //
-// sectionName is the SECTION part of the name that is matched against secretKeys.
+// The full name of the key, sectionName + "." + name, is matched against secretKeys.
 func secret[T ~string](sectionName, name string, field *T) []key {
 	return []key{{name: name, kind: aText, read: func(r *reader, from section) bool {
 		// Record every secret that is written in plain text, even a default that is overridden.

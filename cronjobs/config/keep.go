@@ -80,7 +80,8 @@ func (r *reader) dropUnknownKeep(p *retention.Policy) {
 	}
 }
 
-// checkPrune reports an error at e, the entry of the prune job, unless every store of the cluster has retention rules.
+// checkPrune reports an error if any store of the cluster lacks retention rules. The error points to e, the YAML entry of the
+// prune job.
 func (r *reader) checkPrune(c *Cluster, e entry) {
 	if c.Keep.Check() == nil || r.keepIsUnknown(&c.Keep) {
 		return

@@ -46,8 +46,8 @@ func (s *Store) ownFields() map[string]*string {
 	return map[string]*string{"accessKey": &s.AccessKey, "secretKey": (*string)(&s.SecretKey), "sessionToken": (*string)(&s.SessionToken)}
 }
 
-// secretFields returns a pointer to the value of every possible store secret, by name. Secrets that are encoded in
-// s.Others are copies; call [Store.setOthers] to write them back.
+// secretFields returns a pointer to the value of every possible store secret, by name. For the secrets that are encoded
+// in s.Others, the pointers refer to copies; call [Store.setOthers] to write them back.
 func (s *Store) secretFields() map[string]*string {
 	fields := s.ownFields()
 	others, _ := url.ParseQuery(s.Others.Reveal()) // cannot fail, because setOthers encoded the string

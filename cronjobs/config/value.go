@@ -121,7 +121,8 @@ func (r *reader) expand(v value) string {
 	return text
 }
 
-// VariableValue returns the text to substitute for a variable with the given content, when the variable is used in the given key.
+// VariableValue returns the text that replaces a ${NAME} variable. The arguments are the YAML key that uses the
+// variable, and the variable's content.
 //
 // It removes the trailing line break that many Kubernetes Secrets have. The "password" key is an exception, because the
 // etcd user may have been created from the same Secret, including the line break.

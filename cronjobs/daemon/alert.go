@@ -14,8 +14,8 @@ const (
 	// forgetAfter is how long an alert stays in the record after its last event. Alertmanager has ended the alert by then.
 	forgetAfter = 8 * remindAfter
 
-	// keptEnded is the maximum number of ended alerts in the record. They are kept for the daemons and stores that have not
-	// learned of their end.
+	// keptEnded is the maximum number of ended alerts in the record. Ended alerts are kept because some daemons and
+	// stores may still have them as open.
 	keptEnded = 32
 )
 
@@ -31,7 +31,8 @@ type alert struct {
 	// Keeper names the daemon that last sent or confirmed the alert. Only that daemon may end the alert immediately, because a
 	// problem may be visible on one host only.
 	//
-	// Any other daemon first sets Doubted. A daemon that still sees the problem then sets Confirmed and becomes the keeper.
+	// Any other daemon that wants to end the alert first sets Doubted, to ask for a confirmation. If a daemon still
+	// sees the problem, it sets Confirmed and becomes the keeper.
 	Keeper    string    `json:"keeper"`
 	Doubted   time.Time `json:"doubted,omitzero"`
 	Confirmed time.Time `json:"confirmed,omitzero"`

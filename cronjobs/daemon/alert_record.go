@@ -18,8 +18,9 @@ const (
 	// alertsJob is the job name under which the alerts are stored, next to the records of the real jobs.
 	alertsJob = "alerts"
 
-	// keptStates is how many states of the alert record a store keeps. A daemon that has read an old state chooses an object name
-	// that is already taken, so the store refuses its write.
+	// keptStates is how many states of the alert record a store keeps. Each state is an object whose name follows from
+	// the previous name. A daemon that has read an outdated state therefore picks the name of a kept state, and the
+	// store refuses the write.
 	keptStates = 20
 )
 
@@ -109,7 +110,8 @@ func addState(ctx context.Context, c *snapshot.Catalog, listed []snapshot.JobRec
 		return err
 	}
 
-	// Remove at most two old states. That is more than this call has added, and still fits in the time limit.
+	// Remove at most two old states. This call has added only one, so a backlog shrinks, and two removals still fit in the time
+	// limit.
 	old := listed[:max(0, len(listed)+1-keptStates)]
 	for _, r := range old[:min(2, len(old))] {
 		_ = c.RemoveJobRecord(ctx, r) // an object lock or a bucket policy may forbid the removal

@@ -26,8 +26,8 @@ const (
 	// daemons have changed.
 	dangerReadPeriod = 2 * judgePeriod
 
-	// writeAttempts is how often a daemon tries to write the alert record. In a cluster of the usual size, that is enough even if
-	// every other daemon writes first.
+	// writeAttempts is how many times a daemon tries to write the alert record. In a cluster of the usual size, that is
+	// enough even if all other daemons write first.
 	writeAttempts = 5
 )
 
@@ -89,8 +89,8 @@ func newAlerter(self witness, to sender) *alerter {
 	}
 }
 
-// update sends the alerts that follow from the current state of the cluster and from the events that package cronjobs
-// reported.
+// update decides which alerts are due, and sends them. It decides from the current state of the cluster, and from the
+// events that package cronjobs has reported.
 func (t *alerter) update(ctx context.Context, c *status.Cluster, now time.Time, record sharedAlerts, reported []notify.Event) {
 	t.observe(c, now.UTC())
 	t.notices = t.view.notices(reported)
@@ -238,7 +238,8 @@ func (t *alerter) publish(events []notify.Event) {
 			t.sender.Repeat(a.Event)
 		case !wasQueued || t.findOpen(t.alerts, a.topic()) != nil:
 			continue
-		// This process may still deliver the failure after the other process has sent the recovery. Send the recovery again.
+		// Another process has sent the recovery, but this process's failure event is still undelivered and may arrive
+		// later. Send the recovery again, so that it arrives last.
 		case wasSent && !isDelivered:
 			events = append(events, a.Event)
 		default:
@@ -260,8 +261,8 @@ func (t *alerter) endUnrecorded(reported []notify.Event) {
 	for _, e := range reported {
 		isRecorded := slices.ContainsFunc(t.alerts, func(a alert) bool {
 			isCurrent := a.isOpen() || a.Event.Time.After(e.Since)
-			// The alerts of other clusters with the same name count too: a new copy of a cluster mistakes their failed runs for its
-			// own.
+			// Also match the alerts of other clusters with the same name. A new copy of a cluster mistakes the failed
+			// runs of those clusters for its own.
 			return isCurrent && a.topic() == topicOf(e)
 		})
 		if e.Kind == notify.Recovery && e.Cluster == t.view.Name && !isRecorded {

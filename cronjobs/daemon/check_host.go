@@ -79,8 +79,8 @@ func checkWritableDir(dir string) error {
 	return nil
 }
 
-// checkHost checks the server settings and the spool directory of this host. The results in clusters say how much space the
-// jobs need.
+// checkHost checks the server settings and the spool directory of this host. The clusters argument holds the check
+// results of each cluster, which say how much spool space the jobs need.
 func (s *Service) checkHost(ctx context.Context, clusters []Checked) Checked {
 	f := s.first
 	t := Checked{Kind: "host", Name: s.Jobs.Instance}

@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// lockAttempts is how often the check tries a request that times out. Election requests have short timeouts, because the
-// daemon normally retries them.
+// lockAttempts is how many times the check tries a request that times out. Election requests have short timeouts,
+// because the daemon normally retries them.
 const lockAttempts = 3
 
 // tryLock checks that this host can take part in the election. It adds an entry to the list of running daemons and removes the

@@ -66,7 +66,7 @@ func (t *alerter) decide(isShared bool) *decision {
 	return d
 }
 
-// review confirms, doubts or ends an open alert.
+// review confirms an open alert, ends it, or asks the other daemons whether they still see its problem.
 func (d *decision) review(a *alert) {
 	now := d.view.now
 	isKeeper := a.Keeper == d.self.Instance
@@ -93,8 +93,9 @@ func (d *decision) review(a *alert) {
 	}
 }
 
-// reviewInherited doubts or ends an open alert of the cluster that this cluster has replaced. If the problem still exists, the
-// old alert stays open and ends together with the new alert.
+// reviewInherited handles an open alert about an earlier cluster, which this cluster has replaced. It ends the alert unless
+// another daemon confirms it. If this cluster has the same problem, the old alert stays open and ends together with the new
+// alert.
 func (d *decision) reviewInherited(a *alert) {
 	text, isKnown := d.view.recoveryText(a)
 	if !isKnown || d.hasProblem(a.topic()) {
@@ -160,13 +161,14 @@ func (d *decision) raise(p problem) {
 	if !slices.Contains(a.Reasons, p.reason) {
 		a.Reasons = append(slices.Clone(a.Reasons), p.reason)
 	}
-	if !slices.Contains(d.events, a.Event) { // if several problems are new, only the first and worst is sent
+	if !slices.Contains(d.events, a.Event) { // if several problems are new, send only the first, which is the worst
 		p.Since = time.Time{}
 		d.send(a, p.Event)
 	}
 }
 
-// isStaleDown reports whether reason names a member as down that has since recovered or been removed.
+// isStaleDown reports whether an alert's reason says that a member is down, although the member has since recovered or been
+// removed.
 func (d *decision) isStaleDown(reason string) bool {
 	return strings.HasPrefix(reason, reasonDown) && !slices.ContainsFunc(d.problems, func(p problem) bool { return p.reason == reason })
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// fallbackFinder returns the finder that the job and the election of a single run share.
+// fallbackFinder returns the member finder for a single run (daemon --once). The run's job and its election share the finder.
 //
 // It returns nil for a daemon, because a daemon remembers the members. It also returns nil for the defrag job: on a cloned
 // machine, that job would disturb the members of the original cluster.

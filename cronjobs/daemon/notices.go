@@ -49,8 +49,8 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 	}))
 }
 
-// announce sends a notice unless it is already in the alert record. A recorded notice gets a new time now and then, so that it
-// does not expire while it is still true.
+// announce sends a notice unless it is already in the alert record. If it is, announce renews the notice's timestamp
+// once per remindAfter, so that the notice does not expire while it is still true.
 func (d *decision) announce(notice alert) {
 	i := slices.IndexFunc(d.next, func(a alert) bool { return a.ID == notice.ID })
 	if i < 0 {

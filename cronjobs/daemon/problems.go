@@ -20,8 +20,8 @@ const (
 	// member is over by then.
 	dangerDelay = 30 * time.Second
 
-	// downDelay is how long a member must be down before an alert is sent. The health job takes equally long for all its
-	// attempts.
+	// downDelay is how long a member must be down before an alert is sent. The attempts of the health job add up to the same
+	// time.
 	downDelay = 35 * time.Second
 
 	// settleDelay is the delay before an alert for a problem that may already be over. It is longer than the time between two
@@ -32,8 +32,8 @@ const (
 	// cluster.
 	runDelay = 10 * time.Minute
 
-	// stallLimit is how long the capture of changes may stall before an alert is sent. Kubernetes keeps this much history, so a
-	// longer stall leaves a gap in the captured changes.
+	// stallLimit is how long the capture of changes may stall before an alert is sent. Kubernetes compacts etcd's
+	// history after this time, so a longer stall leaves a gap in the captured changes.
 	stallLimit = 5 * time.Minute
 )
 
@@ -52,7 +52,7 @@ type topic struct {
 
 func topicOf(e notify.Event) topic { return topic{e.Subject, e.Job} }
 
-// isActiveOnly reports whether only the active instance knows the current state of the topic.
+// isActiveOnly reports whether only the active instance, which runs the jobs, knows the current state of the topic.
 func (t topic) isActiveOnly() bool { return t.subject == "" || t.subject == notify.Capture }
 
 // problem is a condition that can open an alert.
@@ -81,15 +81,15 @@ type view struct {
 	instance string
 	now      time.Time
 
-	// excused holds, for each job, the last time when a failure could have had an outside cause, such as an outage. Times when
-	// this instance was not active count too.
+	// excused holds, for each job, the last time when something outside the job could explain a failure, such as an
+	// outage. The time also advances while this instance is not the active one.
 	excused map[jobname.Name]time.Time
 }
 
 // problems returns the current problems, the worst first: the causes that put the cluster in danger, the failed jobs, and a
 // stalled capture of changes.
 //
-// inOutage is true if an alert about a member without a leader is open.
+// inOutage is true if an open alert says that a member has no leader.
 func (v view) problems(inOutage bool) (all []problem) {
 	dangers := slices.DeleteFunc(status.Judge(*v.Cluster, v.now).Causes, func(r status.Cause) bool { return r.Level != status.Danger })
 	for i, r := range dangers {
@@ -271,7 +271,8 @@ func (v view) downMembers() (all []problem) {
 		switch {
 		case causes[i].Kind != finding.MemberDown:
 			text = "etcd member " + f.Member + " does not answer: " + causes[i].Text
-		// The verdict mentions the quorum limit only once, possibly for a member whose alert was already sent.
+		// Add the warning that one more failure would cost quorum. The verdict gives that warning only once, possibly
+		// for another member whose alert was already sent.
 		case isAtLimit:
 			text += ". " + finding.AtLimit
 		}

@@ -110,8 +110,8 @@ func (w *configWatch) hashFiles(names []string) {
 	}
 }
 
-// hashKeyFiles returns a combined hash of all key files. A worker reads the keys only when it is opened, so a change must be
-// detected.
+// hashKeyFiles returns a combined hash of all key files. A worker reads these files only once, when it is opened. The
+// hash reveals a later change.
 func (w *configWatch) hashKeyFiles(e config.Encryption) string {
 	all := sha256.New()
 	for _, name := range e.KeyFiles() {

@@ -11,8 +11,8 @@ import (
 // start. The daemons of a cluster add fewer witnesses than this in one incident.
 const keptWitnesses = 16
 
-// witness identifies a daemon that considers an alert to be about its own cluster. The alert record needs witnesses because a
-// clone, or another cluster with the same name, may share the record.
+// witness identifies a daemon that has claimed an alert for its own cluster. A clone, or another cluster with the same
+// name, may share the alert record. The witnesses show which of these clusters an alert is about.
 type witness struct {
 	Instance  string `json:"instance"`
 	Machine   string `json:"machine"`   // a hash of the host's machine IDs
@@ -68,10 +68,11 @@ func (id *identity) owns(a *alert) bool {
 	return slices.ContainsFunc(a.Witnesses, isOurs) && !slices.ContainsFunc(a.Witnesses, isClone)
 }
 
-// inheritsAlert reports whether this cluster has replaced the cluster that an alert is about. That happens after a recovery or on a
-// replaced node, where the daemon does not own the old alert.
+// inheritsAlert reports whether an alert is about an earlier cluster, which this cluster has replaced. That happens
+// after a recovery or on a replaced node, where the daemon does not own the old alert.
 //
-// A restored copy looks the same at first, so the daemons of the original cluster get time to confirm the alert.
+// At first, a restored copy of a running cluster also looks like a replacement. The daemons of the original cluster
+// therefore get time to confirm the alert.
 func (v view) inheritsAlert(a *alert) bool {
 	latest := v.Latest(status.Failed)
 	if latest == nil || v.isDown() || !strings.HasPrefix(latest.Lineage, v.ID+"-") {

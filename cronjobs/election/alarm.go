@@ -10,10 +10,11 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// errOutdated ends a term without a lock when the attendance list could not be read for too long.
+// errOutdated ends a term that runs without the lock. It means that the last successful read of the attendance list is too old.
 var errOutdated = errors.New("this daemon cannot be sure that it should stay active, because its list of running daemons is out of date")
 
-// precedence replaces the lock while an etcd alarm blocks it. It records that the attendance list selected this instance.
+// precedence is this instance's right to be active while an etcd alarm blocks the election lock. The right comes from
+// the attendance list (the list of running instances); see [Acts].
 //
 // Like a lock, a precedence is valid for one lease duration. If this instance has an entry on the list, the entry must be
 // valid too, because the other instances rely on it.
@@ -51,8 +52,8 @@ func (p *precedence) confirm(at time.Time) {
 	p.seen = at
 }
 
-// waitDuringAlarm follows the election while an etcd alarm blocks the lock and no instance holds it. It returns after this instance
-// has served a term without the lock, or when the caller should try to take the lock again.
+// waitDuringAlarm follows the election while an etcd alarm blocks the lock and no instance holds it. It returns in two
+// cases: this instance has served a term without the lock, or the caller should try to take the lock again.
 func (e *Elector) waitDuringAlarm(ctx context.Context, lead func(context.Context, Term)) {
 	for {
 		began := e.o.Now()
@@ -108,7 +109,8 @@ func (e *Elector) serveUnlocked(ctx context.Context, p *precedence, lead func(co
 	switch {
 	case errors.Is(why, errLocked):
 		if p.entry != nil {
-			// No other instance was active, so the next term need not wait. Without an entry on the list, that would be uncertain.
+			// This instance had an entry on the attendance list, which proves that no other instance was active. The
+			// next term therefore need not wait.
 			e.unlockedTermsEnd = e.o.Now()
 		}
 		e.serve(ctx, lock, lead)

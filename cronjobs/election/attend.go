@@ -20,8 +20,8 @@ type listEntry struct {
 
 // entry returns this instance's entry on the attendance list, or nil if the entry cannot be relied on.
 //
-// The entry must be at least one lease duration old. By then, any instance that acts without an entry has either read the list
-// again or stopped. The entry must also stay valid for some time, or a term would end immediately.
+// The entry must be at least one lease duration old. By then, any instance that acts without an entry has either read the
+// list again or stopped. The entry's lease must also have some time left, or a term that relies on it would end immediately.
 func (e *Elector) entry() Lock {
 	a := &e.listEntry
 	a.mu.Lock()

@@ -114,12 +114,13 @@ type Options struct {
 	// any. The default always returns true.
 	Fit func() bool
 
-	// CutOff reports whether this instance can do no work at all. It matters only while Fit returns false. Such an instance
-	// leaves the attendance list even as the last entry, so that no instance hands over to it. The default always returns false.
+	// CutOff reports whether this instance can do no work at all. It matters only while Fit returns false. An instance
+	// that is cut off leaves the attendance list even if it is the only entry, so that no instance hands over to it.
+	// The default always returns false.
 	CutOff func() bool
 
-	// Due measures how late the pending backup is. It returns the number of instances that could have taken the backup by now,
-	// one after the other. The default always returns 0.
+	// Due measures how late the pending backup is. During an alarm, the instances may take turns to try the backup (see
+	// [Acts]), and Due returns how many turns have passed. The default always returns 0.
 	Due func() int
 
 	// Taken is called whenever another instance is seen to hold the lock, or to act without the lock during an alarm. It may be
@@ -137,8 +138,8 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// jitterFactor is the largest factor by which Kubernetes' components extend a retry period. The renew
-// deadline has to be longer than that.
+// jitterFactor is the largest factor by which Kubernetes' components extend a retry period. The renew deadline has to
+// be longer than the extended period.
 const jitterFactor = 1.2
 
 // Check returns a [fail.ErrUsage] error if the durations of an election are invalid.

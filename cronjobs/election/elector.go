@@ -152,7 +152,8 @@ func (e *Elector) handleLockResult(ctx context.Context, lock Lock, err error, le
 	case isTaken:
 		e.lockFailure.resolve()
 		e.deferTo("")
-		// The new holder waits for the instances that acted without the lock, so this instance starts the same timer.
+		// Any instance that acted without the lock must stop within a lease duration from now. The new lock holder
+		// waits for that time, and this instance notes the same deadline.
 		e.noteLockTaken()
 		e.holder = taken.Who
 		e.seen = e.o.Now()
@@ -198,8 +199,8 @@ func (e *Elector) waitForPreferred(ctx context.Context) {
 	}
 }
 
-// attendance reads the attendance list. During an etcd alarm, another instance may act without the lock, so attendance makes
-// the next term wait for that instance to stop.
+// attendance reads the attendance list. During an etcd alarm, another instance may act without the lock, so an alarm in
+// the result also makes this instance's next term wait until the other instance has stopped.
 func (e *Elector) attendance(ctx context.Context) (Attendance, error) {
 	a, err := e.o.Registry.Attending(ctx)
 	if err == nil && a.Alarmed {

@@ -27,19 +27,19 @@ func weight(cluster, name string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// Acts reports whether this instance acts while an alarm forbids a lock and no instance has one. attends
-// reports whether this instance renews an entry on the attendance list.
+// Acts reports whether this instance should be active while an etcd alarm blocks the lock and no instance holds it. The
+// attends argument is true if this instance is renewing an entry on the attendance list.
 //
-// Entries from before the alarm can still be renewed, and every instance sees them. If the list has entries,
-// only the first instance acts: those beside a voter come first, in the order of the voter's id, then the others
-// by name. An entry that is no longer renewed, as after a restart, makes the others wait until its lease ends.
+// Entries from before the alarm can still be renewed, and every instance sees them. If the list has entries, only the
+// first instance acts: the instances on a voter's host come first, in the order of the voter's id. The others follow by
+// name. An entry that is no longer renewed, as after a restart, makes the others wait until its lease ends.
 //
 // If the list is empty, all instances have started after the alarm, and cannot see each other. Then:
 //
-//   - The instance beside the voter with the lowest id acts.
-//   - An instance that is not beside a voter acts too: it cannot see any other, and two backups are better than none.
-//   - An instance beside another voter waits until each instance before it had enough time to take the backup
-//     that is due, since those may not exist.
+//   - The instance on the host of the voter with the lowest id acts.
+//   - An instance on a host without a voter acts too. It cannot see the others, and two backups are better than none.
+//   - An instance on another voter's host waits one turn for each voter with a lower id. The instances on those
+//     hosts get time to take the pending backup. The wait is limited, because these instances may not exist.
 //   - An instance that does not know the member on its host does nothing.
 func Acts(a Attendance, attends bool, due int) bool {
 	if a.Self == nil || a.Active != "" {

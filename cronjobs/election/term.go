@@ -39,8 +39,8 @@ func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Contex
 // waitForUnlockedTerms waits until no other instance can still be active without the lock. Such an instance checks the lock in each retry
 // period, and stops after a lease duration if the checks fail.
 //
-// The wait is always necessary. The history in etcd has revisions but no times, so it cannot show whether an alarm has just
-// ended.
+// The wait is necessary even if etcd has no alarm now, because an alarm may have just ended. etcd's history cannot rule
+// that out: it has revisions but no times.
 func (e *Elector) waitForUnlockedTerms(ctx context.Context) error {
 	e.noteLockTaken()
 	return timer.Sleep(ctx, e.unlockedTermsEnd.Sub(e.o.Now()))

@@ -26,8 +26,8 @@ type node struct {
 	advertised []string
 }
 
-// Fit adapts a configuration that all nodes share to this host. It fills in the host's client certificate and etcd member, and
-// makes no connection.
+// Fit adapts a configuration to this host, because all nodes share the same file. It fills in the host's client
+// certificate and etcd member, and makes no connection.
 //
 // isOfService is true if the file is installed as [ServiceConfig]. Any other file may be a copy from another cluster that uses
 // the same paths.

@@ -104,8 +104,8 @@ func sourceAddress(urls []string) (address string) {
 
 // knownMembers returns the members that this process has seen, or else the saved members.
 //
-// A file that belongs to another user counts only if every server must show a certificate from the cluster's CA. Otherwise,
-// that user could redirect the connection to any server.
+// If another user owns the file with the saved members, the file is used only if every server must show a certificate
+// from the cluster's CA. Otherwise, that user could redirect the connection to any server.
 func (f *Finder) knownMembers(etcd etcdclient.Config) record {
 	if seen := f.lastSeen(); seen.ClusterID != 0 {
 		return seen

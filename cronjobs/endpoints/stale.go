@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Stale returns the configured endpoints that lead to no member. It returns nothing while a member does not answer, because
-// any endpoint may be another address of that member.
+// Stale returns the configured endpoints that lead to no member. If any member does not answer, Stale returns nothing,
+// because a silent endpoint may be another address of that member.
 //
 // An endpoint at which another cluster answers is not stale. A separate finding reports that case.
 func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membership.Observation) []string {

@@ -103,9 +103,9 @@ func recipientsOf(c config.Cluster) []string {
 	return all
 }
 
-// hasCluster reports whether the bundle is for the same cluster as old, which is from this host's current
-// configuration. id is the ID of the running cluster, or 0 if unknown. If either side's ID is unknown, the clusters
-// match if they have the same name and share a store.
+// hasCluster reports whether the bundle is for the same cluster as this host's current configuration. The argument old
+// is the currently configured cluster, and id is the ID of the running cluster, or 0 if unknown. If either side's ID is
+// unknown, the clusters match if they have the same name and share a store.
 func (in *Bundle) hasCluster(old config.Cluster, id uint64, samePlace func(a, b string) bool) bool {
 	sent, ok := in.Clusters[old.Name]
 	if id != 0 && sent.ID != 0 {

@@ -189,7 +189,8 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 	return isNew || len(missing) > 0, nil
 }
 
-// readOnlyDirs returns the directories that the service's ReadWritePaths= would not cover if its drop-in had the given content.
+// readOnlyDirs returns the directories in dirs that the service's ReadWritePaths= does not cover. It assumes that the
+// service's drop-in has the given content.
 func readOnlyDirs(dirs []string, content string) []string {
 	h := systemdunit.Host{FS: host.Root, Changed: map[string]string{dropInFile: content}}
 	service, _ := h.Load(cmp.Or(h.Find(filepath.Base(unitFile)), unitFile)) // systemd itself reports invalid unit files

@@ -13,8 +13,8 @@ import (
 // chooseWithinBudget returns the backups to verify when a verification budget is set: the newest backup, and the least
 // recently read backups.
 //
-// Backups that an earlier attempt read for this slot use up the budget first. Backups that may be damaged are included
-// regardless of the budget, so that the job keeps failing while the damage remains.
+// If an earlier attempt of the same scheduled run has read backups, these count against the budget first. Backups that
+// may be damaged are included regardless of the budget, so that the job keeps failing while the damage remains.
 func (e *examination) chooseWithinBudget(ctx context.Context, all []*snapshot.Backup, run cronjobs.Run) (chosen []*snapshot.Backup) {
 	newest := e.newestOf(all)
 	var read, waiting []*snapshot.Backup
@@ -46,9 +46,10 @@ func (e *examination) isDoubtful(ctx context.Context, b *snapshot.Backup) bool {
 	return isListed && !l.HasObjectsOf(b.Manifest) || e.isDamaged(ctx, b, cronjobs.Run{})
 }
 
-// splitByKeep splits waiting into backups that the retention rules keep, and expired backups that remain only because
-// they are locked. Expired backups are about to be pruned. They are often the least recently read, and would otherwise
-// use up every budget.
+// splitByKeep splits the waiting backups in two. The retention rules keep the first group. The second group has
+// expired, remains only because of object locks, and is about to be pruned.
+//
+// The caller verifies expired backups last. They are often the least recently read, and would otherwise use up every budget.
 func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, expired []*snapshot.Backup) {
 	if !e.store.hasLocks {
 		return waiting, nil
@@ -92,9 +93,10 @@ func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 	return e.examined[b]
 }
 
-// replayBases returns the backups from which the change log is replayed when a verification budget is set. For each
-// lineage with a chosen backup, these are the backups that keep.moments requires, and at least the newest two. Object
-// locks can keep many more backups, which are skipped.
+// replayBases returns the backups on which the change log is replayed. It is used when a verification budget is set.
+//
+// It considers only the lineages of the chosen backups. From each lineage, it takes the backups that keep.moments
+// requires, and at least the newest two. It skips older backups, of which object locks can keep many.
 func (e *examination) replayBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
 	needsOlder := make(map[string]bool) // by lineage: whether an older backup is still needed
 	for _, b := range chosen {

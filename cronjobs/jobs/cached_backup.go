@@ -26,8 +26,8 @@ type cachedBackup struct {
 	err     error  // why the backup could not be read completely
 }
 
-// needsRead reports whether a backup has to be read. Objects are never overwritten, so only new records and lost objects change it.
-// A backup that could not be read is read again each time.
+// needsRead reports whether a backup has to be read. Objects are never overwritten, so a backup changes only if it gets
+// a new report, hold or release, or if it loses an object. After a failed read, needsRead always returns true.
 func (k *cachedBackup) needsRead(l snapshot.Listing) bool {
 	if k == nil || k.err != nil {
 		return true

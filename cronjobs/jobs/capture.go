@@ -116,8 +116,8 @@ func (c *storeCapture) runWith(ctx context.Context, endpoints []string) error {
 	})
 }
 
-// save takes a base backup for the change log. It does nothing if the snapshot job has stored a backup since the time
-// requestedAt. If that backup is not sufficient, the capture calls save again.
+// save takes a backup from which the change log can start. It does nothing if the snapshot job has stored a backup
+// after requestedAt. If that backup is not sufficient, the capture calls save again.
 func (c *storeCapture) save(ctx context.Context, requestedAt time.Time, newLineage bool) error {
 	v, err := c.openStore(ctx, c.store)
 	if err != nil {
@@ -160,8 +160,8 @@ func (c *storeCapture) save(ctx context.Context, requestedAt time.Time, newLinea
 	return nil
 }
 
-// findNewLineage returns the lineage that the live cluster has begun in another store, or "" if there is none. If after
-// is not nil, the lineage must be newer than that backup.
+// findNewLineage returns the lineage that the live cluster has begun in another store, or "" if there is none. If the
+// backup in the argument after is not nil, the lineage must be newer than that backup.
 //
 // A lineage needs the same name in all stores, so that backups can be copied between them.
 func (c *storeCapture) findNewLineage(ctx context.Context, live *snapshot.Member, after *snapshot.Backup) string {

@@ -129,9 +129,9 @@ func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *sn
 // itself blocks the backup, so the wait would never end.
 const turnWait = time.Minute
 
-// saveNewKeys takes and rehearses a new backup when captured changes need an encryption-at-rest key that the last
-// backup lacks. If the new backup also lacks the key, its rehearsal report raises a danger. saveNewKeys returns text to
-// append to the job's summary.
+// saveNewKeys takes and rehearses a new backup, in order to save a new encryption-at-rest key. It is called when the
+// captured changes need a key that the last backup lacks. If the new backup also lacks the key, its rehearsal report
+// puts the cluster's status at Danger. saveNewKeys returns text to append to the job's summary.
 func (w *Worker) saveNewKeys(ctx context.Context, v *openedStore) (string, error) {
 	c := v.cache.capture.Load()
 	if c == nil {

@@ -35,7 +35,8 @@ func (w *Worker) verifySample(ctx context.Context, run cronjobs.Run) (string, er
 // sample chooses the backups to check: the newest backup, and enough older backups to cover the given share of their
 // stored bytes. It chooses at least one older backup. A verification budget, if set, replaces the share.
 //
-// Backups that an earlier attempt read for this slot count toward the share. They are read again only if they were damaged.
+// If an earlier attempt of the same scheduled run has read backups, these count toward the share. They are read again
+// only if they were damaged.
 func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share float64, run cronjobs.Run) []*snapshot.Backup {
 	if len(all) == 0 {
 		return nil
@@ -78,8 +79,8 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 	return chosen
 }
 
-// isDamaged reports whether a backup has failed a verification since run.Slot, or has an unreadable report. Callers
-// verify such a backup again, so that the job's error names it again.
+// isDamaged reports whether a backup has failed a verification since the run's scheduled time, or has an unreadable
+// report. Callers verify such a backup again, so that the job's error names it again.
 func (e *examination) isDamaged(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
 	// Check both kinds of report. If only the host files are damaged, the report has the "stored-" prefix, and does not
 	// supersede an older report without the prefix.
@@ -98,7 +99,7 @@ func (e *examination) isDamaged(ctx context.Context, b *snapshot.Backup, run cro
 var _ = register(jobname.Verify, deferrable((*Worker).verify))
 
 // verify fully verifies all backups, or as many as the budget allows, and replays the captured changes. It skips
-// backups that an earlier attempt or an operator has verified since the slot began.
+// backups that an earlier attempt or an operator has verified since the run's scheduled time.
 func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
 		e, all, err := w.newExamination(ctx, v)
@@ -209,8 +210,8 @@ func (e *examination) sortByLastExamined(backups []*snapshot.Backup) {
 	slices.SortStableFunc(backups, func(a, b *snapshot.Backup) int { return e.examined[a].Compare(e.examined[b]) })
 }
 
-// isVerified reports whether a backup has passed a full verification since run.Slot. If the backup cannot be decrypted,
-// a check of its stored bytes is enough.
+// isVerified reports whether a backup has passed a full verification since the run's scheduled time. If the backup
+// cannot be decrypted, a check of its stored bytes is enough.
 func (e *examination) isVerified(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
 	if e.examined[b].Before(run.Slot) {
 		return false

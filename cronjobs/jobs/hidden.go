@@ -91,9 +91,9 @@ func (v *cache) lockedHidden(now time.Time) []hidden.Backup {
 
 func (v *cache) logDamage() string { return cmp.Or(v.log.Load(), new(cachedLog)).Damage }
 
-// recheckHiddenChanges makes the next read of the change log search for hidden segments, if the log is damaged or has
-// had hidden segments. An intact log is not searched, because some stores would list the versions of all merged
-// segments.
+// recheckHiddenChanges requests a new search for hidden (deleted or overwritten) segments of the change log. The search
+// runs when the log is next read. It is requested only if the log is damaged or has had hidden segments. An intact log
+// is not searched, because some stores would list the versions of all merged segments.
 func (v *cache) recheckHiddenChanges() {
 	if n, _ := v.hidden.Changes(); n > 0 || v.logDamage() != "" {
 		v.hidden.ForgetChanges()

@@ -90,8 +90,8 @@ func (w *Worker) readKeys(e config.Encryption) error {
 	return w.checkKeys()
 }
 
-// noteKeys stores the fingerprints of the keys, which observations report. recovery is the public recovery key, or "".
-// It was validated with the configuration.
+// noteKeys stores the fingerprints of the keys, which observations report. The recovery argument is the public recovery
+// key, or "". That key was already validated when the configuration was read.
 func (w *Worker) noteKeys(recovery string) {
 	key := new(seal.Recipients)
 	if err := key.Add(recovery); err == nil {

@@ -224,8 +224,8 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 }
 
 // lockMembership takes the membership lock, so that no other process defragments a member during a snapshot. A
-// defragmentation would block the member until the snapshot stream ends. The active instance does not need this lock
-// for its own jobs.
+// defragmentation would block the member until the snapshot stream ends. The lock is needed only if another instance
+// may be active. The active instance does not take it for its own snapshots.
 //
 // The lock is unavailable during an alarm or without quorum. In these cases, the backup is taken without the lock.
 func (w *Worker) lockMembership(ctx context.Context) (release func(), err error) {

@@ -163,7 +163,7 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 	seen.HasPlannedWork = o.HasPlannedWork() || isRecovering(work)
 	observed.Members(o, w.localID(ctx), &seen)
 
-	// If this host has left the cluster, report the departure instead of the stale endpoints that it causes.
+	// If this host has left the cluster, report that fact. The stale endpoints are then only a consequence.
 	stale := w.findDeparture(o)
 	if len(stale) == 0 {
 		stale, _ = w.staleFindings(ctx, o)

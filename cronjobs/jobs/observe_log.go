@@ -101,7 +101,8 @@ func (w *Worker) readLog(ctx context.Context, s *configuredStore, backups []*cac
 // coverage returns the newest period that a change log covers, and the holes before that period. The period ends where
 // the log ends.
 //
-// joined merges the periods of the log and of the backups. A backup's history can extend a period or close a hole.
+// The argument joined holds the periods of the log merged with those of the backups. The revision history inside a
+// backup can extend a period or close a hole.
 func coverage(log, joined []snapshot.Period) (newest status.Period, holes []status.Period) {
 	var before snapshot.Period
 	for i, p := range log {

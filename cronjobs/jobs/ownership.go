@@ -30,10 +30,11 @@ type ownership struct {
 	checked     map[string]bool // ids of the backups that the decision covered
 }
 
-// covers reports whether o is still valid for the given backups. This saves a request, which a hung member would delay.
+// covers reports whether o is still valid for the given backups. If it is, the caller need not ask the cluster again,
+// which is slow when a member hangs.
 //
-// Any new backup could come from a clone of the cluster. A clone is unlikely if the lineage and raft term are
-// unchanged, so the check of such a backup can wait for [ownerPeriod].
+// Any new backup could come from a clone of the cluster. That is unlikely if the backup has the known lineage and no
+// newer raft term. Such a backup may stay unchecked for up to [ownerPeriod].
 func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
 	if o.Newest == nil || !o.Newest.Trusted() || len(o.Others) > 0 {
 		return false

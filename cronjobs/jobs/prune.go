@@ -111,7 +111,7 @@ func (p *pruner) extendLocks(ctx context.Context) (err error) {
 	store, can := p.store.raw.(storage.LockExtender)
 	if wanted := p.cluster.ExtendLocks && p.store.hasLocks; wanted && can && p.plan != nil {
 		p.extended, err = p.plan.ExtendLocks(ctx, store, func(id string) bool {
-			// Skip hidden backups, because their keys now refer to other object versions.
+			// Skip backups that were deleted or overwritten, because their object keys now refer to other versions.
 			return slices.ContainsFunc(p.store.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.ID == id })
 		})
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// MayPass reports whether a job is worth another run: a finding of the audit is fixed, the other tool has a new snapshot, or no
-// member needs a defragmentation any more.
+// MayPass reports whether a job is worth another run. For audit, a finding must have been fixed. For verify-foreign,
+// the other backup tool must have a new snapshot. For defrag, no member may still need a defragmentation.
 func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
 	mayPass, _ := callOrAbandon(ctx, w.Log, 0, func() (bool, error) { // on error, assume that the job would still fail
 		switch {

@@ -67,8 +67,8 @@ func (w *Worker) replicateRecord(ctx context.Context, r status.Record, all []*la
 	}
 }
 
-// supersedes reports whether r should replace other. It should if r has a later slot, or if the slots are equal and
-// other is damaged.
+// supersedes reports whether r should replace other. That is the case if r has a later scheduled time, or if the times
+// are equal and the other record is damaged.
 func supersedes(r, other *status.Record) bool {
 	if !r.Slot.Equal(other.Slot) {
 		return r.Slot.After(other.Slot)
@@ -116,13 +116,13 @@ func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Nam
 	return &lastRecord{store: s, record: r}, err
 }
 
-// Unrecorded implements [cronjobs.Records]. It builds a record for a backup whose instance was killed, or has not
-// written the record yet. The instance name is left empty. The missed slots are recounted for the record of the next
-// run.
+// Unrecorded implements [cronjobs.Records]. It builds the job record for a backup that has none: the instance that took
+// the backup was killed, or has not written the record yet. The instance name is left empty. The missed runs are
+// counted again for the record of the next run.
 //
-// The backup must be in every readable store. Otherwise the slot runs again, which copies the backup to the other
-// stores. A backup that started before the last run ended belongs to the last run, even if that run overlapped the next
-// slot.
+// The backup must be in every readable store. Otherwise the scheduled run is repeated, and copies the backup to the
+// other stores. A backup that started before the last run ended belongs to the last run, even if that run lasted past
+// the next scheduled time.
 func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error) {
 	var backup *cachedBackup
 	var backups []*cachedBackup // from all stores
@@ -158,7 +158,8 @@ func (w *Worker) ordinary(all []*cachedBackup) []*cachedBackup {
 	})
 }
 
-// countMissed returns the number of slots between last.Slot and slot that have no backup. It returns 0 if last is nil.
+// countMissed returns how many scheduled times have no backup, counting those between last.Slot and the given slot. It
+// returns 0 if last is nil.
 func (w *Worker) countMissed(last *status.Record, slot time.Time, backups []*cachedBackup) int {
 	if last == nil {
 		return 0
@@ -177,7 +178,7 @@ func (w *Worker) countMissed(last *status.Record, slot time.Time, backups []*cac
 	return max(0, w.slots().Between(last.Slot, slot, cronjobs.MaxMissed)-len(ran))
 }
 
-// slots returns the schedule of the snapshot job, or the zero value, which has no slots.
+// slots returns the schedule of the snapshot job. Without that job, it returns the zero schedule, which never fires.
 func (w *Worker) slots() schedule.Schedule {
 	for _, j := range w.cluster.Jobs {
 		if j.Name == jobname.Snapshot {
@@ -187,11 +188,11 @@ func (w *Worker) slots() schedule.Schedule {
 	return schedule.Schedule{}
 }
 
-// slotOf returns the slot of the snapshot job for a backup that was started at t.
+// slotOf returns the snapshot job's last scheduled time at or before t. A backup that started at t belongs to that run.
 func (w *Worker) slotOf(t time.Time) time.Time { return w.slots().Latest(t) }
 
 // Add implements [cronjobs.Records]. It writes the record into all stores concurrently. It returns an error if no store
-// accepted it, or if a store has another record for the slot.
+// accepted it, or if a store has another record for the same scheduled time.
 func (w *Worker) Add(ctx context.Context, r status.Record) error {
 	kept, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
 		return struct{}{}, w.addIn(ctx, s, r)

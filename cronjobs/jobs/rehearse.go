@@ -59,8 +59,8 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *openedStore, b *snapshot.B
 	return fmt.Sprintf("%s restored and compared in %.1f s", b.ID, w.Now().Sub(began).Seconds()), nil
 }
 
-// findRehearsed returns the id of a backup that has passed a rehearsal since slot, or "". It considers latest, and any
-// backup of the same lineage taken since slot.
+// findRehearsed returns the id of a backup that has passed a rehearsal since the scheduled time slot, or "". It
+// considers the given latest backup, and any backup of the same lineage that was taken since that time.
 func (w *Worker) findRehearsed(ctx context.Context, v *openedStore, latest *snapshot.Backup, slot time.Time) (string, error) {
 	all, err := v.Index(ctx)
 	if err != nil {
@@ -142,8 +142,8 @@ func (w *Worker) rehearseOne(ctx context.Context, v *openedStore, b *snapshot.Ba
 	return v.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: w.Now(), Checks: checks, Etcdha: w.Version})
 }
 
-// keepLogs renames the logs of failed members, so that the next failed rehearsal replaces them. Otherwise they would
-// fill the spool directory over time.
+// keepLogs gives the member logs of a failed rehearsal fixed names, so that the next failed rehearsal overwrites them.
+// Otherwise they would fill the spool directory over time.
 func (w *Worker) keepLogs(store string, logs []string) {
 	for _, name := range logs {
 		member := name[strings.LastIndexByte(name, '-')+1:] // for example "m1.log"

@@ -21,8 +21,8 @@ import (
 
 var _ = register(jobname.Snapshot, (*Worker).snapshot)
 
-// snapshot ensures that each store has a backup for the run's slot. If some store already has such a backup, it is
-// copied to the other stores. A copy keeps the id and the lineage, and needs no new snapshot from a member.
+// snapshot ensures that each store has a backup for the run's slot, which is its scheduled time. If some store already has such a
+// backup, it is copied to the other stores. A copy keeps the id and the lineage, and needs no new snapshot from a member.
 func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error) {
 	if run.Beside {
 		release, err := w.lockMembership(ctx)
@@ -97,14 +97,14 @@ func (w *Worker) newSnapshotRun(ctx context.Context, run cronjobs.Run) (*snapsho
 	return s, nil
 }
 
-// storedBackup pairs a store with its backup for the current slot.
+// storedBackup pairs a store with its backup for the current scheduled run.
 type storedBackup struct {
 	*openedStore
 	backup *snapshot.Backup
 }
 
-// scanStores searches each store for a backup of the current slot. It adds the backups that it finds to s.stored, and
-// returns the stores without such a backup.
+// scanStores searches each store for a backup of the current scheduled run. It adds the backups that it finds to
+// s.stored, and returns the stores without such a backup.
 func (s *snapshotRun) scanStores(ctx context.Context) (lacking []*openedStore, err error) {
 	var scanned []*storedBackup
 	scanned, s.failed = split(queryStores(ctx, s.Worker, scanWait, s.scanStore))
@@ -135,8 +135,8 @@ func (s *snapshotRun) scanStore(ctx context.Context, store *configuredStore) (*s
 	return &storedBackup{openedStore: v, backup: b}, err
 }
 
-// find returns a store's newest backup for the current slot, or nil. The backup must match the current configuration.
-// Backups older than the slot, which are the majority, are not read.
+// find returns a store's newest backup for the current scheduled run, or nil. The backup must match the current
+// configuration. Most backups are older than the scheduled time, and are not read.
 func (s *snapshotRun) find(ctx context.Context, v *openedStore) (*snapshot.Backup, error) {
 	all, err := v.listChecked(ctx)
 	if err != nil {
@@ -187,8 +187,8 @@ func (w *Worker) matchesConfig(l snapshot.Listing, b *snapshot.Backup) bool {
 	return slices.Equal(actual, configured)
 }
 
-// copy copies the slot's existing backup to the stores that lack it. It returns the stores that need a new backup
-// instead. This happens if no intact backup exists, or if an interrupted save has left objects under the same id.
+// copy copies this run's existing backup to the stores that lack it. It returns the stores that need a new backup
+// instead. A store needs one if no intact backup exists, or if an interrupted save has left objects under the same id.
 func (s *snapshotRun) copy(ctx context.Context, lacking []*openedStore) (left []*openedStore) {
 	have := s.stored
 	if len(have) == 0 {

@@ -125,8 +125,8 @@ func (w *Worker) openStores(ctx context.Context) (open []*openedStore, failed []
 }
 
 // forEachStore calls do for each store in order, and combines the summaries and errors, labeled with the store names. A
-// failure of one store does not affect the others. Each store gets an equal share of the remaining time. Listings
-// within do bypass the cache.
+// failure of one store does not affect the others. Each store gets an equal share of the remaining time. The listings
+// that the callback requests bypass the cache.
 func (w *Worker) forEachStore(ctx context.Context, do func(context.Context, *openedStore) (summary string, err error)) (string, error) {
 	stores, failed := w.openStores(ctx)
 	var done []string

@@ -43,8 +43,8 @@ type Stores struct {
 	stale   map[config.Store]bool                       // buckets to be opened again
 	opening map[config.Store]*timer.Call[*watchedStore] // open calls in progress, shared by concurrent callers
 
-	// calls holds the call tracker of each store. The pointers are weak, so that calls in progress keep a tracker
-	// alive, even after the last worker has closed.
+	// calls holds the call tracker of each store. The pointers are weak, so this map alone keeps no tracker alive. A
+	// call in progress does keep its tracker alive, even after the last worker has closed.
 	calls map[config.Store]weak.Pointer[callTracker]
 
 	// files tracks reads of key files and other local files. The map key is the cluster name plus a description of the files.

@@ -179,7 +179,8 @@ func (n *Notifier) Repeat(e Event) {
 // Deliver sends an event to every webhook and waits for the results. It returns true if at least one webhook is
 // configured and all webhooks accepted the event.
 //
-// Deliver retries for the duration patience, and returns at most ten seconds after that. It works without [Notifier.Run].
+// The patience argument limits how long Deliver retries. Deliver returns at most ten seconds after that limit. It works
+// without [Notifier.Run].
 func (n *Notifier) Deliver(e Event, patience time.Duration) bool {
 	e.Text = text.Line(e.Text)
 	n.mu.Lock()
@@ -221,8 +222,8 @@ func (n *Notifier) Try(ctx context.Context, e Event) (failed error) {
 
 // Run sends events and pings until ctx ends.
 //
-// It then makes one last attempt for each queued event, and allows the duration grace for these attempts. This also
-// happens if ctx ended before Run was called. Events that are queued later are not sent.
+// It then makes one last attempt for each queued event, and the grace argument limits the time for these attempts. This
+// also happens if ctx ended before Run was called. Events that are queued later are not sent.
 func (n *Notifier) Run(ctx context.Context, grace time.Duration) {
 	defer n.client.CloseIdleConnections()
 

@@ -171,7 +171,8 @@ func bars(periods []status.Period, a axis, what string) []bar {
 	return shown
 }
 
-// holes returns the gaps between backups that are much wider than the preceding gaps.
+// holes finds the periods in which backups were missed. A gap between two backups counts if it is much wider than the preceding
+// gaps.
 //
 // Pruning thins out old backups, so newer gaps are normally narrower. A wider gap therefore means that backups were
 // missed. The time since the newest backup also counts as a gap. Gaps that the schedule explains, such as nights or

@@ -48,8 +48,8 @@ func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
 // Coverage describes how up to date the change log in one store is, as far as this instance knows.
 type Coverage struct {
-	// Capture is completed with data from Log. On a passive instance, Complete is the end of the log. Damage also
-	// covers the damage in Log.
+	// Capture is the state of the task that writes the change log, with two fields filled in from Log. On a passive
+	// instance, Capture.Complete is the end of the log. Capture.Damage also covers the damage found in Log.
 	Capture
 
 	Log *Log

@@ -152,8 +152,8 @@ func (j *judgement) shortQuorumLost(r Reason) Reason {
 // startupPeriod is how long a daemon counts as just started. It allows for an election and for the first captured changes.
 const startupPeriod = time.Minute
 
-// hasJustStarted reports whether this process has just started. It also returns true if another daemon has just
-// started, and that daemon is active or no daemon is active.
+// hasJustStarted reports whether this process has just started. Another daemon that has just started counts too, unless
+// a different daemon is active.
 func (j *judgement) hasJustStarted() bool {
 	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startupPeriod }
 

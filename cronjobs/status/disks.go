@@ -34,7 +34,7 @@ const (
 	spareCopies = 3
 )
 
-// isLow reports whether the disk is low on space. The size is the size of one snapshot in bytes.
+// isLow reports whether the disk is low on space. The argument is the size of one snapshot in bytes.
 func (d Disk) isLow(size int64) bool {
 	share := d.Size / lowShare
 	if !d.HasKubelet {

@@ -6,8 +6,8 @@ import "github.com/etcdha/etcdha/internal/node/installer"
 // with the backup can decrypt its Kubernetes objects. The verdict is empty if no rehearsal has found objects that are
 // encrypted at rest.
 //
-// A newer backup counts only after its own rehearsal. If a key was missing, a newer backup without readable files does
-// not clear that result.
+// A newer backup counts only after its own rehearsal. If a rehearsal found an encryption key missing, that result stays
+// until a newer backup's saved files can be read and checked.
 func (c *Cluster) Encryption() Stage {
 	if b := c.encryptionBackup(); b != nil {
 		return b.Encryption

@@ -79,10 +79,10 @@ func FindLost(o *Observation, before []Store) *Lost {
 	return lost
 }
 
-// hasLostChanges reports whether the cluster lacks changes that were captured after a trusted backup.
+// hasLostChanges reports whether the cluster lacks changes that the change log recorded after the given trusted backup.
 //
 // New writes soon raise the cluster's revision above the lost revisions. The loss is still visible then, because the
-// capture has started a suspicious lineage.
+// task that writes the change log has started a new lineage, which is marked as suspicious.
 func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	r := &o.Restore
 	isOwn := r.Store == s.Name && r.Backup.ID == trusted.ID && strings.HasPrefix(trusted.Lineage, o.ID+"-")
@@ -95,7 +95,8 @@ func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 // wasBootstrappedAfter reports whether the cluster was bootstrapped again after a trusted backup, even though its revision has
 // caught up since. Package snapshot uses the same rule to assign a backup to a lineage.
 //
-// A new lineage whose backups were never behind the trusted backup comes from a restore, and does not count.
+// A new lineage counts only if one of its backups has a lower revision than the trusted backup. Otherwise the lineage
+// comes from a restore.
 func (s *Store) wasBootstrappedAfter(trusted *Backup, o *Observation) bool {
 	b := s.newestMatching(o.ownsBackup)
 	if b == nil || b.Suspicious == "" {

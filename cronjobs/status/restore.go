@@ -105,9 +105,9 @@ func (j *judgement) checkRecoveryKey() {
 
 // backupWithDroppedKey detects that a recovery key may have been dropped from the recipients.
 //
-// It examines the oldest encrypted backup of the lineage that a restore would use. It returns that backup if the backup
-// has recipients whose private keys are not on this host, and none of these keys can decrypt new backups. Otherwise it
-// returns nil.
+// It examines the oldest encrypted backup of the lineage that a restore would use. Of that backup's recipients, it
+// considers those whose private keys are not on this host. It returns the backup if such recipients exist and none of
+// them can decrypt new backups. Otherwise it returns nil.
 func (j *judgement) backupWithDroppedKey() *Backup {
 	newest := &j.Restore.Backup
 	isOwn := func(key string) bool { return slices.Contains(j.Keys.Own, key) }

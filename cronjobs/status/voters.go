@@ -27,8 +27,8 @@ func (c *Cluster) SettledVoters() []string {
 	return ids
 }
 
-// StoresWithOtherVoters returns the stores whose newest backup lists voters that differ from ids, which must be sorted.
-// A suspicious backup counts as the newest backup, because another backup would be suspicious too.
+// StoresWithOtherVoters returns the stores whose newest backup lists other voters than the given ones. The ids must be
+// sorted. The newest backup is used even if it is suspicious, because a new backup would be suspicious too.
 func (c *Cluster) StoresWithOtherVoters(ids []string) (stores []Store) {
 	for _, s := range c.Stores {
 		b := c.newestOfCurrentLineage(&s)

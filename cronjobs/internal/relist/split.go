@@ -25,8 +25,8 @@ const (
 	pagesPerPart = 4
 )
 
-// Split wraps list to speed up listings of lineages that span many pages. It divides such a listing into time ranges,
-// and lists the ranges concurrently. If a range fails, it falls back to list.
+// Split wraps the function list to speed up listings of lineages that span many pages. It divides such a listing into
+// time ranges, and lists the ranges concurrently. If a range fails, it falls back to the wrapped function.
 func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lister[storage.Object] {
 	return func(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 		if !strings.HasSuffix(prefix, backupsDir) {

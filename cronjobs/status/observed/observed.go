@@ -118,8 +118,8 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 	return nil
 }
 
-// showsDamage reports whether report r found damage that the other report has not disproved since. A report that checked
-// only the stored bytes cannot disprove damage. Report names sort in chronological order.
+// showsDamage reports whether report r found damage that still counts. The other report can disprove the damage only if it is
+// newer than r. A report that checked only the stored bytes cannot disprove damage. Report names sort in chronological order.
 func showsDamage(r, other *snapshot.Report) bool {
 	if r == nil || r.Sound() {
 		return false
