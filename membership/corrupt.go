@@ -21,7 +21,8 @@ type hashComparison struct {
 	wrong []quorum.ID         // voters whose data differs from the majority's
 }
 
-// classify records which voters have the majority's hash, and which voters have a different hash after the same compaction.
+// classify records which voters have the majority's hash, and which have a different hash. A different hash counts only
+// if the voter was compacted at the same revision as the majority.
 func (v *hashComparison) classify(o *Observation, hashes map[Hash][]*Member) {
 	majority := quorum.Majority(o.count(func(m *Member) bool { return !m.Learner }))
 

@@ -24,8 +24,9 @@ import (
 // in use. It does nothing if the member directory is missing, or if that directory has no files and the new name
 // already exists.
 //
-// Remove the unit or manifest of the old etcd first. A removed member exits and is restarted in a loop, and has no open
-// files between restarts. With its original flags and an empty directory, it would bootstrap a new cluster.
+// Remove the unit or manifest of the old etcd first. A removed member exits and is restarted in a loop. Between
+// restarts it has no open files, so MoveAside cannot detect it. Its next start, with the original flags and an empty
+// directory, would bootstrap a new cluster.
 func MoveAside(dir, suffix string) error {
 	if suffix == "" || strings.ContainsRune(suffix, os.PathSeparator) {
 		return fail.Usagef("%q cannot be part of a file name", suffix)

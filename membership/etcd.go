@@ -109,10 +109,10 @@ func (c *EtcdClient) conn(endpoint string) (*grpc.ClientConn, error) {
 }
 
 // dialLearner connects to a learner, using an auth token obtained from another member. If no other member accepts the
-// login, it returns the error passed as refused.
+// login, it returns the given error.
 func (c *EtcdClient) dialLearner(endpoint string, refused error) (*clientv3.Client, error) {
 	c.mu.Lock()
-	// Try the endpoints that have already answered first.
+	// Start with the endpoints that have already answered.
 	others := slices.Concat(slices.Collect(maps.Keys(c.conns)), c.config.Endpoints)
 	c.mu.Unlock()
 

@@ -106,7 +106,7 @@ var refusals = []struct{ server, ours error }{
 }
 
 // explain turns the error of a failed request into a short error for the user. If etcd refused the request, the result
-// wraps the matching sentinel error. If permission was denied, the text in role becomes the hint.
+// wraps the matching sentinel error. If permission was denied, the role argument becomes the hint.
 func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, role string) error {
 	if err == nil {
 		return nil

@@ -170,8 +170,8 @@ type run struct {
 // prepare checks the plan, asks for approval and takes the backup. It holds no lock, because the user may take a long
 // time to answer.
 //
-// A plan with any unsafe step is refused, because it would leave the cluster half changed. An alarm that prevents
-// locking is checked only for the first step, since the early steps may clear the alarm.
+// If any step is unsafe, the whole plan is refused, because stopping at that step would leave the cluster half changed.
+// An alarm that prevents locking counts only against the first step, since the early steps may clear the alarm.
 func (r *run) prepare(ctx context.Context, plan []Planned) error {
 	for i, p := range plan {
 		if i > 0 {

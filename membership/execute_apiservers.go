@@ -161,7 +161,8 @@ func (r *run) membersToWithdraw(plan []Planned) (removal Step, members []Listed)
 func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) error {
 	d := &r.withdrawal
 	d.failures = 0
-	// Only a new minimum of unconfirmed hosts is progress, because a host may go back to using the member.
+	// A host may confirm and then go back to using the member. So count it as progress only if fewer hosts are
+	// unconfirmed than ever before.
 	if d.minUnconfirmed == 0 || len(used.Hosts) < d.minUnconfirmed {
 		d.minUnconfirmed = len(used.Hosts)
 		d.since = r.Now()

@@ -156,7 +156,8 @@ func noLeaderYet(o *Observation) []Finding {
 		Remedy: installer.CheckPeers + "\nafter a partition, wait a moment for the election, and look again: etcdha member status"}}
 }
 
-// auditFirst precedes the advice to add a member to a single-voter cluster. The only voter may be in the wrong cluster.
+// auditFirst precedes the advice to add a member to a single-voter cluster. The observed voter may be running as a
+// separate cluster, apart from the other members.
 const auditFirst = "if you expected more members, first look for them: etcdha audit\n"
 
 // quorumLost returns the finding for a lost quorum. It lists the members that still answer, ordered by newest raft log.

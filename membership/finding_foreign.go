@@ -69,8 +69,8 @@ func findForeignServers(o *Observation) []Finding {
 	return found
 }
 
-// otherCluster returns the finding for an endpoint of another cluster. If the endpoint is a member's and has an older
-// revision than this cluster, the finding says that the member has bootstrapped its own cluster.
+// otherCluster returns the finding for an endpoint of another cluster. If the endpoint belongs to a listed member, and
+// its revision is lower than this cluster's, the finding says that the member has bootstrapped its own cluster.
 func (o *Observation) otherCluster(f Foreign) Finding {
 	newest := o.newestStatus()
 	found := Finding{Severity: Critical, Code: finding.OtherCluster,

@@ -14,8 +14,9 @@ import (
 // A healthy old voter is removed last. An unhealthy member is removed first, because it only reduces the fault tolerance.
 // A learner is also removed first, because it has no vote and etcd allows only one learner.
 //
-// The new member is identified by its peer URLs. If peerURLs is empty, it runs on the old member's host with the same URLs.
-// Such a call cannot be resumed once the old member is removed. Its error then shows the command that resumes the work.
+// The new member is identified by its peer URLs. If peerURLs is empty, the new member runs on the old member's host
+// with the same URLs. Such a call cannot be resumed once the old member is removed. Its error then shows the command
+// that resumes the work.
 //
 // When a call is resumed, the member that matches old may already be the new member. Replace decides as follows:
 //
@@ -79,7 +80,7 @@ func (r replacement) isOld(o *Observation, m *Member) bool {
 }
 
 // keeps reports whether m stays in the cluster. It returns false for the old member. It also returns false for a member
-// that never started, which has no name to use in a replace command.
+// that never started: that member has no name, so no replace command could be suggested for it.
 func (r replacement) keeps(m quorum.Member) bool { return m.Name != "" && m.ID != r.oldID }
 
 // notes returns a note if the old member does not exist. In that case, the goal only adds the new member.

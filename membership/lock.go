@@ -61,9 +61,9 @@ type LockOptions struct {
 	Endpoints []string
 	Who       string // name of the holder, shown to other operators
 
-	// Owner identifies a group of callers that a lock on their host keeps from running at the same time. If the etcd
-	// lock has the caller's Owner, its holder must be dead, so the caller takes the lock over. An empty Owner never
-	// matches.
+	// Owner identifies a group of callers that never run at the same time, because they share a separate lock on their
+	// host. If a caller finds its own Owner in the etcd lock, the holder must therefore be dead, and the caller takes
+	// the lock over. An empty Owner never matches.
 	Owner string
 
 	// Member is the id of the member on the holder's host, or 0 if there is none. It is published in the lock's value.

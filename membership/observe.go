@@ -31,9 +31,9 @@ type ObserveOptions struct {
 	// logs each such connection, so do not set TryPeers for repeated observations.
 	TryPeers bool
 
-	// Earlier is the previous observation in a series, or an empty Observation at first. Like TryPeers, it enables the
-	// check whether members would rejoin after a restart. A peer URL that was fine in Earlier is tested again only
-	// after an hour.
+	// Earlier is the previous observation in a series. For the first of the series, pass an empty Observation. Like
+	// TryPeers, a non-nil Earlier enables the check whether members would rejoin after a restart. A peer URL that was
+	// fine in Earlier is tested again only after an hour.
 	Earlier *Observation
 
 	// removed holds the endpoints of removed members, which must not be queried anymore.
@@ -91,7 +91,7 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 		return nil, errors.Join(errs...)
 	}
 
-	// Quorum has just come back if a member had no leader a moment ago.
+	// The cluster has quorum now. If a member reported no leader a moment ago, quorum has just come back.
 	if linearizable && slices.ContainsFunc(l.answers, func(a *answer) bool { return a.status.Leader == 0 }) {
 		l.retryMissing(ctx)
 		l.excludeBootstrapped()

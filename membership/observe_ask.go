@@ -199,8 +199,8 @@ func (l *observer) discover(ctx context.Context) bool {
 	return len(answers) > 0
 }
 
-// retryMissing queries the members that have not answered once more. If quorum came back during the observation, the
-// members that restored it were queried too early.
+// retryMissing repeats the query to each member that has not answered. It is needed if quorum came back during the
+// observation, because the returning members were queried before they were up.
 func (l *observer) retryMissing(ctx context.Context) {
 	for _, listed := range l.missing() {
 		for _, endpoint := range listed.ClientURLs {

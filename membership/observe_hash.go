@@ -87,9 +87,9 @@ func mayStillHash(err error) bool {
 
 // hashOf asks a member for its hash at a revision.
 //
-// During a CORRUPT alarm, nothing is written, so it asks for the hash of all data instead. This also detects a member
-// that has lost or gained a revision. It also bypasses etcd's cache of compaction hashes, whose entries have a
-// different compact revision.
+// During a CORRUPT alarm, nothing is written, so hashOf asks for the hash of all data instead. That hash also reveals a
+// member that has lost or gained a revision. The request also bypasses the hashes that etcd caches at each compaction,
+// which have a different compact revision.
 func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision int64) (Hash, error) {
 	if !o.Alarmed(Corrupt) {
 		return r.Hash(ctx, m.Endpoint, revision)

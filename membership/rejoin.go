@@ -114,8 +114,8 @@ func (m *Member) PeerCertificateExpires() time.Time {
 	return m.peer.certificate.NotAfter
 }
 
-// rejoinProblems returns the reasons why m would not rejoin its cluster after a restart. The next argument holds the
-// flags for that restart, or is nil if the flags do not change.
+// rejoinProblems returns the reasons why m would not rejoin its cluster after a restart. The argument named next holds
+// the flags for that restart, or is nil if the flags do not change.
 func (o *Observation) rejoinProblems(m *Member, next []string) (found []Finding) {
 	if m.Status == nil {
 		return nil

@@ -126,8 +126,8 @@ func RunningMember(o *Observation, m *Member) StartedMember {
 	return n
 }
 
-// RestoredMember returns the settings for starting a member whose data directory was restored. The clientURLs and the
-// etcd version describe a member before the restore. Only the scheme and the port of clientURLs are used.
+// RestoredMember returns the settings for starting a member whose data directory was restored. The clientURLs and version
+// arguments come from a member of the cluster as it was before the restore. Only the scheme and the port of clientURLs are used.
 func RestoredMember(name string, peerURLs, clientURLs []string, initialCluster, version string) StartedMember {
 	before := &Member{Listed: Listed{ClientURLs: clientURLs}}
 	return StartedMember{

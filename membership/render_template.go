@@ -21,8 +21,8 @@ var ownFlag = regexp.MustCompile(`^(name|data-dir|wal-dir|config-file|initial-(c
 
 const logOutputs = "log-outputs"
 
-// otherFlags returns the flags to copy from the existing member model. It omits host-specific flags, and flags that n
-// already has.
+// otherFlags returns the flags to copy from model, an existing member. It omits host-specific flags, and flags that n already
+// has.
 func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 	has := n.flags()
 	known := model.Status.Flags

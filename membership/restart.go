@@ -266,7 +266,7 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	return o.checkOutage(m, "restarts")
 }
 
-// checkRejoin returns an unsafe error if m would not rejoin after a restart with the flags in next. It also checks the
+// checkRejoin returns an unsafe error if m would not rejoin after a restart with the given flags. It also checks the
 // other members' peer certificates, because m has to reconnect to them.
 func (o *Observation) checkRejoin(m *Member, next []string) error {
 	others := slices.DeleteFunc(findRejoinProblems(o), func(f Finding) bool { return f.Code != finding.PeerCertificateInvalid })

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// maxMarkAge is the maximum age of a removal mark that a new command reuses. A recent mark comes from the same command,
-// which was killed a moment ago. An older mark is written again, because an apiserver may have resumed using the
-// member, after a manual edit or with another disk.
+// maxMarkAge is the maximum age of a removal mark that a new command reuses. A mark asks the apiservers to stop using a
+// member. A recent mark comes from a run of the same command that was killed a moment ago. An older mark is written
+// again, because an apiserver may have resumed using the member, after a manual edit or with another disk.
 const maxMarkAge = 5 * time.Minute
 
 // Options are the options of [NewApiservers].

@@ -41,9 +41,9 @@ func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 	return own, announced, err
 }
 
-// Servers returns the etcd servers in f, followed by the servers that f listed before an interrupted change. The
-// directory copies holds the record of such a change. An unreadable record is ignored, because resuming the change
-// reports the error.
+// Servers returns the etcd servers in f, followed by the servers that f listed before an interrupted change. The copies
+// argument is the directory that holds the record of such a change. An unreadable record is ignored, because resuming
+// the change reports the error.
 func Servers(f *etcdservers.File, copies string) []string {
 	servers := slices.Clone(f.Servers)
 	before, _, _ := (&apiserver.Site{Copies: copies}).Interrupted(f)
@@ -165,8 +165,10 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 // ErrAwaited means that the apiserver's report could not be written, and a member removal is waiting for it.
 var ErrAwaited = errors.New("a member removal is waiting for this apiserver to report its etcd servers")
 
-// Report records in etcd which members the apiserver uses. f is the apiserver's current file. The members are read
-// first, because the report confirms all removal marks that exist at the time of that read.
+// Report records in etcd which members the apiserver uses. f is the apiserver's current manifest or unit.
+//
+// The report also confirms removal marks, which ask the apiservers to stop using a member. It confirms all marks that
+// exist when the members are read, so that read comes first.
 func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdservers.File) error {
 	observed, err := r.Etcd.Observe(ctx)
 	if err != nil {

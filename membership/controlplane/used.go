@@ -82,11 +82,11 @@ func (a *Apiservers) Lost(members []quorum.ID) { a.lost = members }
 
 // mayUse reports whether an apiserver that has not confirmed a removal may still depend on the member.
 //
-// A member that is down is never added to a server list. The apiserver's last report is therefore reliable at any age,
-// and a stopped apiserver cannot be affected.
+// If the member is down, no apiserver adds it to its server list. The apiserver's last report is therefore reliable at
+// any age, and the removal cannot affect a stopped apiserver.
 //
-// If the member is up, a stopped apiserver may only be restarting. The apiserver is ignored after it has been down for
-// [apiserver.LockTTL], provided that its list has other members.
+// If the member is up, even a stopped apiserver counts, because it may just be restarting. It is ignored after it has
+// been down for [apiserver.LockTTL], provided that its list has other members.
 func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) bool {
 	r := e.Report
 	isRunning := e.Address != ""

@@ -40,9 +40,9 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 
 // restartKubelet restarts kubelet so that it starts the programs.
 //
-// It also stops an apiserver whose only etcd is down. A restarted kubelet mounts no volumes until it has asked for its
-// node's status (updateReconstructedFromNodeStatus), and such an apiserver blocks each attempt for a minute. kubelet
-// then starts the apiserver together with etcd.
+// It also stops an apiserver whose only etcd is down, because that apiserver would delay kubelet. A restarted kubelet
+// mounts no volumes until it has asked for its node's status (updateReconstructedFromNodeStatus), and such an apiserver
+// blocks each request for a minute. kubelet starts the stopped apiserver again, together with etcd.
 func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
 	var hanging []*Program
 	for _, p := range managed(programs) {

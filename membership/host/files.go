@@ -102,7 +102,7 @@ func KeysOfCA(certFile string) []string {
 	return slices.DeleteFunc([]string{stem + ".key", stem + "-key.pem"}, func(name string) bool { return !HasContent(name) })
 }
 
-// EssentialFiles returns the irreplaceable files that a kube-apiserver's unit names, plus the key of its client CA. The
+// EssentialFiles returns the irreplaceable files listed in a kube-apiserver's unit, plus the key of its client CA. The
 // keys of other CAs are omitted, because often only one node has them.
 func EssentialFiles(f *etcdservers.File) (all []string) {
 	unit := installer.Server{Args: f.Args}

@@ -54,8 +54,8 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 // Process returns the PID of a member that runs on this host, or 0 if no such process is visible.
 //
 // The match is strict because root will run and copy the process's executable, and any user can start an etcd on a copy
-// of the data. If the host's manifest or unit belongs to the member, the process must have that db open. Otherwise, it
-// must be the only process with the member's IDs.
+// of the data. If the host's manifest or unit belongs to the member, the process must have the db of that manifest or
+// unit open. Otherwise, it must be the only process with the member's IDs.
 func Process(cluster uint64, member quorum.ID) int {
 	return processOf(datadir.Owner{Member: uint64(member), Cluster: cluster}, func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// apiRestartTimeout is how long to retry the Kubernetes API. The apiserver may still be restarting because another host
-// was just guarded.
+// apiRestartTimeout is how long to retry the Kubernetes API. The apiserver may still be restarting because "member
+// guard" has just run on another host.
 const apiRestartTimeout = time.Minute
 
 // Stages shows the progress of a change.
@@ -148,7 +148,8 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 
 // Apply makes the planned changes. For a restart, options must have Client, Observe, Who and Wait; Apply sets the other fields.
 //
-// It changes kubeadm's configuration first: the apiserver of this host may need its etcd.
+// It changes kubeadm's configuration before it restarts etcd. That change goes through an apiserver, which may depend on this
+// host's etcd.
 func (g *Guard) Apply(ctx context.Context, control *Control, options membership.RestartOptions, report Stages) error {
 	if g.kubeadm != nil {
 		report.Doing("change kubeadm's configuration in the cluster")

@@ -160,8 +160,8 @@ func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer
 	return nil
 }
 
-// putBack moves the old data back after a failed restore, unless the installer has written new data. It returns failure
-// with a hint.
+// putBack moves the old data back after a failed restore, unless the installer has written new data. It returns the
+// given error with a hint added.
 func (r *InstallerRestore) putBack(old string, failure error) error {
 	const repeat = "fix the error, then repeat this command"
 	data := r.Installer.Recovery.Data

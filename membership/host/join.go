@@ -116,10 +116,10 @@ func withData(s Seen) Decision {
 	return Decision{Action: Start, Serves: true, Why: "this host has etcd data, but etcd is not running"}
 }
 
-// isAhead reports whether the local data may be newer than the cluster that answers.
+// isAhead reports whether the local data may be newer than the data of the cluster that answers.
 //
-// The revision alone does not decide. A single member with the old cluster ID may have bootstrapped on an empty disk,
-// and reached a higher revision since.
+// A lower local revision does not rule that out. If the cluster has the old cluster ID but only one member, that member
+// may have bootstrapped on an empty disk, and reached a higher revision since.
 func (s Seen) isAhead() bool {
 	listed := s.Cluster.Listed()
 	newest := int64(0)

@@ -114,7 +114,7 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 
 func setScalar(n *yaml.Node, value string) bool {
 	changed := n.Value != value
-	// The tag keeps a value that looks like a number a string.
+	// Tag the value as a string, so that YAML does not read a value such as 100 as a number.
 	n.Value = value
 	n.Tag = "!!str"
 	return changed

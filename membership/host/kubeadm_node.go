@@ -31,14 +31,16 @@ type KubeadmNode struct {
 	External *ExternalEtcd
 }
 
-// overwritingPhases are the phases of kubeadm init that replace objects of the cluster. show-join-command is included because it depends on them.
+// overwritingPhases are the phases of kubeadm init that replace objects of the cluster. The phase show-join-command is
+// included only because it depends on the others.
 var overwritingPhases = []string{"upload-config", "bootstrap-token", "addon", "show-join-command"}
 
 // kubeadmPeerPort is the port on which kubeadm lets etcd listen for its peers.
 const kubeadmPeerPort = "2380"
 
-// For returns the file for kubeadm init --config that makes a host a control-plane node of the cluster. With it, kubeadm keeps the data of etcd,
-// changes no object but the Node, and writes a manifest with which etcd never bootstraps a new cluster.
+// For returns a configuration for "kubeadm init --config" that makes a host a control-plane node of the cluster. With
+// this configuration, kubeadm keeps etcd's data and changes no Kubernetes object except the Node. The etcd manifest
+// that kubeadm writes never lets etcd bootstrap a new cluster.
 func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 	guarded, err := GuardedByKubeadm(c.Configuration)
 	if err != nil {

@@ -79,8 +79,8 @@ const (
 	restartScheduledID = "5eb03494b6584870a536b337290809b3"
 )
 
-// messagesUntilExit returns the messages of journal entries in JSON, up to the restart that follows the unit's last exit.
-// It does not cut at the exit itself, because the journal may record a process's last output after its exit.
+// messagesUntilExit extracts the messages from JSON-encoded journal entries. It stops at the restart that follows the unit's
+// last exit. It does not cut at the exit itself, because the journal may record a process's last output after its exit.
 func messagesUntilExit(entries string) string {
 	var messages []string
 	restart := -1

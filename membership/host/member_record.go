@@ -16,8 +16,8 @@ import (
 // the cluster's keys.
 const MemberRecordFile = "/var/lib/etcdha-members.json"
 
-// A MemberRecord lists the members of a cluster after the last change that etcdha has made. A recovery needs it if its backup is older
-// than that change.
+// A MemberRecord lists the members of a cluster after the last change that etcdha has made. A recovery needs the record
+// when it restores a backup from before that change.
 type MemberRecord struct {
 	Cluster  uint64          `json:"cluster"`
 	Revision int64           `json:"revision"`
@@ -28,7 +28,8 @@ type MemberRecord struct {
 	Removed []dbfile.Member `json:"removed,omitempty"`
 }
 
-// NewMemberRecord returns the record of an observed cluster. A leaving member counts as removed once its address has no member.
+// NewMemberRecord returns the record of an observed cluster. A leaving member is recorded as removed once the cluster
+// has no member at its address.
 func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) MemberRecord {
 	r := MemberRecord{Cluster: o.ClusterID, At: o.At}
 	for _, m := range o.Listed() {

@@ -99,8 +99,8 @@ func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
 }
 
 var (
-	// bootstrapSetting matches the flags and variables that a member with data does not need. They include all of etcd's flags that
-	// can hold a secret, and the flag that would remove the other members.
+	// bootstrapSetting matches the flags and variables that a member with data does not need. They include all of
+	// etcd's flags that can hold a secret. They also include --force-new-cluster, which would remove the other members.
 	bootstrapSetting = regexp.MustCompile(`(?i)^(ETCD_)?(discovery($|.[^s])|initial.cluster.token|force.new.cluster)`)
 
 	// etcdVariable matches the names of the variables that configure etcd or its runtime.

@@ -83,7 +83,8 @@ const (
 	apiServerGrace = 2 * time.Second
 )
 
-// Etcd returns the etcd of this host. If the host has neither a manifest nor a unit, a container of a deleted manifest may still run.
+// Etcd returns the etcd of this host. It returns a Program even if the host has neither a manifest nor a unit, because
+// the container of a deleted manifest may still run.
 func Etcd() *Program { return ProgramOf(etcdflags.OfHost("/")) }
 
 // Events returns the second etcd of this host, in which kube-apiserver keeps events.
@@ -180,7 +181,7 @@ func (p *Program) HasProcess(ctx context.Context) bool {
 func (p *Program) hasEvidence() bool { return p.evidence != nil && p.evidence() != "" }
 
 // timeToSettle returns how long the program must run to count as started. The time is longer for an etcd container that
-// has not opened its db, because that container may have exited already.
+// has not opened its db, because the runtime may still report the container as running after it has exited.
 func (p *Program) timeToSettle(s state) time.Duration {
 	isContainer := !s.since.IsZero()
 	if isContainer && p.isConclusive && p.evidence() == "" {

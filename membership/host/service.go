@@ -122,7 +122,8 @@ func (s *Service) join(cluster string) error {
 	return nil
 }
 
-// isGuarded reports whether an etcd refuses to start without data, as after [Guarded]: it bootstraps no cluster, and knows no other member.
+// isGuarded reports whether an etcd refuses to start without data, as it does after the edit from [Guarded]. Such an
+// etcd bootstraps no cluster, and its flags name no other member.
 func isGuarded(s *etcdflags.Setup) bool {
 	name, _ := etcdflags.Value(s.Flags, "name")
 	return etcdflags.IsGuarded(append([]string{"--name=" + DefaultName}, s.Flags...), cmp.Or(name, DefaultName))
@@ -131,8 +132,8 @@ func isGuarded(s *etcdflags.Setup) bool {
 // NeedsGuard reports whether this host has an etcd that is not guarded, and that etcdha may change.
 func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil && !isGuarded(s) }
 
-// guardMarker returns the path of the file that records that etcd must be guarded after it joins. The guard is off
-// during the join, because etcd needs the list of the other members.
+// guardMarker returns the path of a marker file. If the file exists, etcd must be guarded after it joins; see
+// [Guarded]. The guard is off during the join, because etcd needs the list of the other members.
 func (s *Service) guardMarker() string {
 	if s.IsUnit {
 		return "/etc/systemd/system/." + s.Setup.Name + "-was-guarded"
@@ -182,8 +183,8 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 }
 
 // ownMember returns this etcd's entry in the member list of its own db, or nil until the entry has a name. etcd
-// publishes its name after it has applied the membership changes. etcd 3.5 may never write the name, so there it comes
-// from the flags.
+// publishes its name after it has applied the membership changes. etcd 3.5 may never write the name to the db, so for
+// that version the name is taken from the flags.
 func (s *Service) ownMember(ctx context.Context) *dbfile.Member {
 	owner, err := s.Files().Owner()
 	if err != nil {

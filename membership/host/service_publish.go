@@ -19,8 +19,9 @@ func publishTimeout(setup *etcdflags.Setup) time.Duration {
 // startLearner starts the etcd of a new member. If etcd has received its data but does not answer, it is restarted,
 // provided that a restart is quicker than waiting. With the default election timeout, waiting is always quicker.
 //
-// etcd answers clients once it has applied the request that publishes its name. The leader's snapshot often includes that request.
-// The learner then never applies it, and sends it again only after a timeout.
+// A starting etcd publishes its name with a raft request, and answers clients only after it has applied that request.
+// The raft snapshot that the leader sends often covers the request already. The learner then never applies the request,
+// and sends it again only after a timeout.
 func (s *Service) startLearner(ctx context.Context) error {
 	p := s.program()
 	_, isPod := p.manager.(*staticPod)
@@ -45,8 +46,9 @@ func (s *Service) startLearner(ctx context.Context) error {
 	return s.killAndStart(ctx, p)
 }
 
-// hangsWithData reports whether etcd has received its data but lets requests time out. It checks only while the process
-// is younger than window. A refused request does not count, because learners of etcd 3.5 refuse the request.
+// hangsWithData reports whether etcd has received its data but lets requests time out. It checks only while the process is
+// younger than the given window. A refused request does not count as a hang, because a learner on etcd 3.5 refuses this request
+// anyway.
 func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Duration, hasData func(context.Context) bool) bool {
 	started, _ := p.manager.state(ctx) // on error, the zero start time skips the loop
 	for c.Now().Sub(started.since).Abs() < window {

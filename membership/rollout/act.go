@@ -124,8 +124,8 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 // so the hosts are updated only at the end of the change.
 func (r *Rollout) Lost(members []quorum.ID) { r.lost = members }
 
-// Withdraw implements [membership.Apiservers]. It also gives the hosts their final settings, because removing healthy
-// members is the last part of a plan.
+// Withdraw implements [membership.Apiservers]. It also gives the hosts their final settings. That is possible here,
+// because a plan removes healthy members last.
 func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []membership.Listed) error {
 	withdraw := func() error {
 		if r.Apiservers == nil {
@@ -252,8 +252,8 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	return r.userTasks, r.writeJournal(ctx)
 }
 
-// guardArrival runs "etcdha member guard" for a new member that is not guarded yet. It always runs the command on a new
-// node, because kubeadm's configuration also needs the guard.
+// guardArrival runs "etcdha member guard" for a new member, unless its etcd already refuses to start without data. It
+// always runs the command on a new node, because kubeadm's configuration also needs the guard.
 func (r *Rollout) guardArrival(ctx context.Context, a *arrival) error {
 	isNewNode := a.IsNode && !a.IsKept
 	if isNewNode {

@@ -157,7 +157,7 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 }
 
 // planClone plans to stop an etcd that is configured for another host's address, as on a cloned machine. It returns an
-// error if that etcd has unrelated data, because it may be in use behind NAT.
+// error if that etcd has unrelated data. Such an etcd may be in use, with an address that NAT maps to this host.
 func (a *arrival) planClone(ctx context.Context, w *Work) error {
 	h := a.host
 	a.isClone = h.Etcd.IsForCluster() && !h.hasOwnSetup(ctx)

@@ -101,7 +101,8 @@ func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
 	return true
 }
 
-// Replace returns a goal that replaces the member old with a member on the host new.
+// Replace returns a goal that replaces a member. The argument old names that member, and the argument new names the
+// host of its replacement.
 func (r *Rollout) Replace(ctx context.Context, old, new string, peerURLs []string) (membership.Goal, error) {
 	old, _ = r.resolveMember(old)
 	name, urls, err := r.resolveNewMember(ctx, r.Session.Parse(new), peerURLs)

@@ -33,8 +33,8 @@ type machine struct {
 	*remote.Machine
 	rollout *Rollout
 
-	// clockOffset is the minimum time by which the host's clock is ahead of the local clock. It is negative if the host
-	// is behind.
+	// clockOffset is how far the host's clock is ahead of the local clock, or negative if it is behind. Of the offsets
+	// that the measurement allows, it is the closest to zero.
 	clockOffset time.Duration
 
 	// rewiredTo holds the client URLs of the voters at the time when the host's apiserver was last rewired.

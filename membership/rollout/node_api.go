@@ -78,7 +78,7 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	}
 
 	removal := advice.Change{Verb: "remove"}
-	// The suggested command must name every unready node. Otherwise it would wait for the omitted nodes.
+	// The suggested command must name every unready node. Otherwise that command would wait for the nodes that it omits.
 	for _, other := range r.journal.Arrivals {
 		isNewNode := other.IsNode && !other.IsKept
 		if isNewNode && !other.isNodeUp {

@@ -169,8 +169,8 @@ func (t *hostTask) describeRenewal() string {
 	return what + ", and restart " + strings.Join(programs, " and ")
 }
 
-// expired returns the certificates of a host that have expired or will expire within an hour. They might not last until
-// the host's restart.
+// expired returns the certificates of a host that have expired or will expire within an hour. The latter might expire
+// before it is the host's turn to restart.
 func (r *Restarts) expired(t *hostTask) []*provision.Renewable {
 	lasts := func(c *provision.Renewable) bool { return c.Expires.After(r.Now().Add(time.Hour)) }
 	return slices.DeleteFunc(slices.Clone(t.change.Certificates), lasts)

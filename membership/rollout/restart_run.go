@@ -112,8 +112,8 @@ func (r *Restarts) runTask(ctx context.Context, t *hostTask, isLast bool) (err e
 	return err
 }
 
-// awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three, the load
-// balancer always has a working apiserver, even before it notices that the last restart has finished.
+// awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three, one apiserver
+// stays in use even if the next restart begins before the load balancer has noticed the end of the previous one.
 func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
 	ready := slices.DeleteFunc(slices.Clone(r.tasks), func(t *hostTask) bool { return !t.ServesAPI })
 	if len(ready) >= 3 {
@@ -139,8 +139,8 @@ func (r *Restarts) endpointFor(t *hostTask) string {
 	return slices.Concat(t.member.ClientURLs, r.seen.Listed()[0].ClientURLs, r.endpoints)[0]
 }
 
-// undo restores the old files on a host. It stops a running etcd only if all other members respond. That etcd may be
-// needed for quorum, even if this host cannot reach it.
+// undo restores the old files on a host. If etcd runs on that host, undo stops it only if all other members respond.
+// Otherwise the cluster may need that etcd for quorum, even if this process cannot reach it.
 func (r *Restarts) undo(ctx context.Context, t *hostTask) error {
 	if r.isIrreversible(ctx, t) {
 		return provision.ErrPastReturn

@@ -80,8 +80,8 @@ func (r *Restarts) runningVersions() (versions []string) {
 	return versions
 }
 
-// checkVersion returns an error if the new etcd version cannot run in the cluster. An older minor version is allowed
-// while a member still runs it, because the cluster version is the lowest member version.
+// checkVersion returns an error if the new etcd version cannot run in the cluster. Going back to an older minor version
+// is allowed while any member still runs that version, because the cluster version is the lowest member version.
 func (r *Restarts) checkVersion() error {
 	running := r.runningVersions()
 	isNotNewer := func(v string) bool { return !etcdversion.Older(r.version, v) }
@@ -153,7 +153,8 @@ func (r *Restarts) rehearse(ctx context.Context, t *hostTask, w *Work) error {
 	spool := "--spool-dir=" + scratchStore
 	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
 
-	// The audit checks each member against its next version. It therefore applies only while no member has been upgraded.
+	// The audit checks each member for an upgrade from its current version to the next. Run it only while no member has been
+	// upgraded.
 	if err == nil && len(slices.DeleteFunc(r.runningVersions(), r.isOld)) == 0 {
 		err = r.audit(ctx, t, store, w)
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// hasMemberService reports whether a host runs the etcdha service because it has a member. On a host with an apiserver,
-// the service belongs to the node, so the result is true only if isNode is set.
+// hasMemberService reports whether a host runs the etcdha service on behalf of its etcd member. On a host with an
+// apiserver, the service belongs to the whole node. For such a host, the result is true only if isNode says that the
+// change adds or removes a whole node.
 func (r *Rollout) hasMemberService(h *machine, isNode bool) bool {
 	return h != nil && h.HasService && r.isOfMember(h, isNode)
 }
@@ -107,9 +108,9 @@ func (r *Rollout) planService(w *Work) {
 	}
 }
 
-// isLeftOver reports whether an earlier command added the member, and the current command adds or removes a different
-// member. A failed service setup on such a host must not block every later change. The result is false unless another
-// host keeps taking backups.
+// isLeftOver reports whether the given member is left over from an earlier command: that command added it, and the
+// current command adds or removes a different member. A failed setup of the etcdha service on its host must not block
+// every later change. The result is false unless another host keeps taking backups.
 func (r *Rollout) isLeftOver(a *arrival) bool {
 	isComing := func(a *arrival) bool { return !r.hasArrived(a) }
 	hasOtherWork := len(r.journal.Departures) > 0 || slices.ContainsFunc(r.journal.Arrivals, isComing)

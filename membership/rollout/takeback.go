@@ -17,8 +17,8 @@ var ErrTakenBack = errors.New("the new member was taken back")
 // TakeBack cancels the change if a learner's etcd has exited or has not received its data in time. Members that were
 // added earlier stay in the cluster.
 //
-// cause is the executor's error. TakeBack returns the tasks that are left for the user, and cause annotated with the
-// outcome of the rollback.
+// The cause argument is the executor's error. TakeBack returns the tasks that are left for the user. It also returns
+// the executor's error, with the outcome of the rollback added.
 func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause error) (left []string, _ error) {
 	a := r.failed
 	if a == nil || ctx.Err() != nil {

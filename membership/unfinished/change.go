@@ -133,7 +133,7 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 
 	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since, Members: c.involved()}
 	isUnusual := func(p Place) bool { return !p.destination().IsPlain() }
-	// Build no command from an unusual destination, which could be read as a flag.
+	// Do not suggest a command if an ssh destination looks unusual, because it could be read as a flag.
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isUnusual) {
 		w.Continue = repeatCommand
 		w.GiveUp = "run: " + DeleteChange
@@ -212,9 +212,9 @@ func (c change) addCommand(verb string, added []Place, places ...Place) string {
 
 // giveUpAdvice returns the command that abandons the change, or "" if it is too late.
 //
-// The command removes the new members, unless they have already replaced old members. If there is nothing to remove, it
-// is an add command for the departing members that are left. This cancels their removal, because a change keeps every
-// member that it does not remove.
+// The command removes the new members, unless they have already replaced old members. If there is nothing to remove,
+// the result is an add command that names the departing members that are still in the cluster. That command cancels
+// their removal, because a change keeps every member that it does not remove.
 func (c change) giveUpAdvice() string {
 	remaining := filter(c.Departures, c.isMember)
 	hasRemoved := slices.ContainsFunc(c.Departures, c.wasRemoved)

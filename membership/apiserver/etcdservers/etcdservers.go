@@ -110,7 +110,7 @@ var ErrNotFound = errors.New("no --etcd-servers found")
 // Data returns the content that was read.
 func (f *File) Data() []byte { return []byte(f.data) }
 
-// Holding parses content, such as an older copy, as if it were the file's content, and returns the resulting File.
+// Holding returns the File that would result if the file held the given content, such as an older version of it.
 func (f *File) Holding(content []byte) (*File, error) {
 	older, err := f.decode(source{f.Path, string(content)})
 	if err != nil {

@@ -49,8 +49,8 @@ func (f *File) locate(decode func(source) (*File, error)) {
 
 // setLocation records the file and byte offset of the server list.
 //
-// The parameter changed is the same configuration with a different server list. If an environment variable differs
-// between f and changed, that variable holds the list.
+// The last argument is the same configuration as f, but with a different server list. If an environment variable
+// differs between the two, that variable holds the list.
 func (f *File) setLocation(h candidate, at int, changed *File) {
 	f.candidate = h
 	f.offset = at
