@@ -36,8 +36,8 @@ func newBase(c *check, h *history) *base {
 	return b
 }
 
-// rewind moves the base back to its last anchor, so that the later raft entries are applied again. It does nothing
-// unless these entries are sure to have the same effect as the first time.
+// rewind moves the base back to the last revision whose raft index is known (an [anchor]), so that the later raft entries
+// are applied again. It does nothing unless these entries are sure to have the same effect as when etcd applied them.
 func (b *base) rewind(h *history) {
 	c := b.check
 	a, _ := c.anchorsAround(b.revision)
@@ -76,8 +76,8 @@ func (b *base) isBetter(other *base) bool {
 	return b.isIntact() && !other.isIntact()
 }
 
-// chooseBase sets p.base to the best base. It tries the intact trees, then the damaged trees, and finally an empty db.
-// It also sets p.fullest to the best tree for a partial result.
+// chooseBase sets p.base to the best base. It tries the intact trees, then the damaged trees, and finally an empty db. It
+// also sets p.fullest to the tree that a partial result would be built from.
 func (p *Plan) chooseBase(ctx context.Context) error {
 	p.base = nil
 	p.fullest = nil
@@ -159,7 +159,7 @@ func (p *Plan) isOwn(f *dbFile) bool {
 }
 
 // isFuller reports whether c is a better source for a partial result than other. In order of priority, it prefers
-// readable settings, a member's db over a snapshot, a newer compaction, and more records.
+// readable settings (such as users and roles), a member's db over a snapshot, a newer compaction, and more records.
 func (c *check) isFuller(other *check) bool {
 	if c.hasSettings() != other.hasSettings() {
 		return c.hasSettings()

@@ -110,7 +110,7 @@ func (b *builder) add(r dbfile.RawRecord) {
 	b.put(schema.Key, r.RawKey, r.RawValue)
 }
 
-// markCompacted marks the db as compacted at its newest revision, which declares that it has no history.
+// markCompacted marks the db as compacted at its newest revision. The mark tells etcd that the db has no history.
 func (b *builder) markCompacted() {
 	b.put(schema.Meta, schema.ScheduledCompactKeyName, revisionKey(b.revision))
 	b.put(schema.Meta, schema.FinishedCompactKeyName, revisionKey(b.revision))
@@ -139,7 +139,7 @@ func (b *builder) close() error {
 	return errors.Join(b.err, b.db.Close())
 }
 
-// build writes the db to which the entries of the plan are applied.
+// build writes the starting db, to which the plan's raft entries are applied later.
 func (p *Plan) build(ctx context.Context, file string) error {
 	c := p.source()
 	index := p.history.last.Index
@@ -170,7 +170,7 @@ func (p *Plan) build(ctx context.Context, file string) error {
 	return errors.Join(cmp.Or(context.Cause(ctx), err), b.close())
 }
 
-// write adds the records up to the base's revision to a builder.
+// write passes the builder all records up to the base's revision.
 func (b *base) write(ctx context.Context, h *history, to *builder) error {
 	count := 0
 	for r := range b.check.patched(ctx, h) {
@@ -187,7 +187,8 @@ func (b *base) write(ctx context.Context, h *history, to *builder) error {
 	return nil
 }
 
-// correctLeases updates a map of lease TTLs to the state at a raft index, using the grants and revocations in the log.
+// correctLeases updates the map of lease TTLs so that it shows the state at the given raft index, using the grants and
+// revocations in the log.
 func (h *history) correctLeases(leases map[int64]int64, index uint64) {
 	for id, span := range h.leases {
 		if span.granted > index || span.endedBefore(index) {

@@ -18,7 +18,7 @@ type check struct {
 	err       error  // the first inconsistency that was found
 	missing   ranges // revisions that are lost or wrong; all other revisions appear to be correct
 	revision  int64
-	newestPut int64 // revision of the newest put; reliable because a put stores its revision twice
+	newestPut int64 // revision of the newest put. It is reliable, because a put's record stores its revision twice.
 	count     int   // number of records
 
 	anchors []anchor
@@ -34,8 +34,8 @@ type check struct {
 	mayLackEnd bool // the db lacks a logged write, but etcd may have refused that write
 
 	donors     map[*tree]int   // number of records that were taken from each other tree
-	unverified int             // number of values with a single copy
-	suspects   map[string]bool // raw keys of the records that have a single copy and look damaged
+	unverified int             // number of values that exist in only one db
+	suspects   map[string]bool // raw keys of the records that exist in only one db and look damaged
 }
 
 // checker holds the temporary state that is needed to compute a check.
@@ -68,8 +68,9 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 	}
 	c.revision = max(c.previous.Main, m.CompactRevision, 1)
 
-	// A db should not end before its compact revision. The exception is etcd before 3.5.16, where a compaction could
-	// remove the newest record. Kubernetes never compacts that far.
+	// The newest record of a db should not be older than its last compaction. The exception is etcd before 3.5.16, where
+	// a compaction could remove the newest record. Kubernetes never compacts that far, so the exception does not apply to
+	// its dbs.
 	if c.previous.Main < m.CompactRevision && m.CompactRevision > 1 && (m.StorageVersion != "" || c.kubernetes) && !c.missing.has(noEnd) {
 		c.contradict(1, noEnd, "the db is incomplete: it ends at revision %d, before the revision of its last compaction",
 			c.previous.Main)

@@ -21,22 +21,22 @@ type anchor struct {
 	index    uint64
 }
 
-// canPrecede reports whether enough raft entries lie between a and b to explain their revisions. Each entry adds at
-// most one revision.
+// canPrecede reports whether enough raft entries lie between a and b to explain how the revision rose from a to b. Each
+// entry adds at most one revision.
 func (a anchor) canPrecede(b anchor) bool {
 	return a.index <= b.index && b.revision-a.revision <= int64(b.index-a.index)
 }
 
-// dropFalseAnchors removes the trailing anchors that are inconsistent with the next anchor. A false anchor arises if a
-// record is older than the log, and a logged entry repeated the same put.
+// dropFalseAnchors removes anchors from the end of c.anchors until the last one is consistent with next. A false anchor
+// arises if a record was written before the raft log begins, and an entry in the log repeats the same put.
 func (c *check) dropFalseAnchors(next anchor) {
 	for len(c.anchors) > 0 && !c.anchors[len(c.anchors)-1].canPrecede(next) {
 		c.anchors = c.anchors[:len(c.anchors)-1]
 	}
 }
 
-// anchorsAround returns the last anchor at or before revision, and the following anchor. They default to the zero
-// anchor and to the end of the db.
+// anchorsAround returns the last anchor at or before the given revision, and the first anchor after it. If there is no
+// earlier anchor, before is zero. If there is no later anchor, after marks the end of the db.
 func (c *check) anchorsAround(revision int64) (before, after anchor) {
 	i := sort.Search(len(c.anchors), func(i int) bool { return c.anchors[i].revision > revision })
 	after = anchor{c.revision, c.RaftIndex}
@@ -79,8 +79,8 @@ func (c *checker) findInLog(r dbfile.Record, previousRevision int64) bool {
 	return true
 }
 
-// fitsLog reports whether the db and the raft log come from the same cluster. Either the log wrote some of the db's
-// records, or it changes more of the records than chance could explain.
+// fitsLog reports whether the db and the raft log come from the same cluster. They do if some of the db's records come
+// from puts in the log. They also do if the log updates or deletes more of the db's records than chance could explain.
 func (c *check) fitsLog() bool {
 	const byChance = 2
 	return len(c.anchors) > 0 || c.updated > byChance
@@ -105,8 +105,8 @@ func (c *checker) compareWithLog(ctx context.Context) error {
 	return c.checkEnd(ctx)
 }
 
-// mustBeLogged returns the range of raft entries that must contain the put of a revision. ok is false if the log lacks
-// any entry of that range.
+// mustBeLogged returns the range of raft entries that must contain the put that created the given revision. ok is false
+// if the log lacks any entry of that range.
 func (c *checker) mustBeLogged(revision int64) (among entries, ok bool) {
 	before, after := c.anchorsAround(revision)
 	if before.index == 0 && !c.history.bootstrapped || !c.history.covers(before.index, after.index) {
@@ -121,8 +121,9 @@ const maxPatches = 64
 
 // checkValues creates patches for the records that differ from their put in the raft log.
 //
-// Around a change of the term, the db may be right and the log wrong. An etcd that starts without the end of its log
-// reuses the lost indexes, and does not apply the new entries at these indexes.
+// Where the raft term changes, the db may be right and the log wrong. If etcd restarts after losing the end of its log,
+// it writes new entries at the lost indexes. It does not apply these entries, because the db has already passed their
+// indexes.
 func (c *checker) checkValues(ctx context.Context) error {
 	if !slices.ContainsFunc(c.unlogged, func(r Revisions) bool { _, must := c.mustBeLogged(r.Last); return must }) {
 		return nil

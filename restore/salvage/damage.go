@@ -44,8 +44,8 @@ func firstFatal(all []Damage) error {
 	return nil
 }
 
-// walDamage describes a WAL file whose first bad record is at offset. A partly written record at the end of the log is
-// not fatal, because etcd truncates it.
+// walDamage describes a WAL file whose first bad record is at the given offset. A partly written record at the end of the
+// log is not fatal, because etcd truncates it.
 func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 	d := Damage{File: file.Name(), Err: fmt.Errorf("bad record at byte %d", offset), Fatal: true}
 

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A doubt describes a key whose newest value looks damaged and has no second copy.
+// A doubt describes a key whose newest value looks damaged and exists in only one db.
 type doubt struct {
 	revision, lease int64
 	touched         bool // a raft entry may have changed the key's revision or lease
@@ -21,7 +21,7 @@ type doubt struct {
 // doubts holds the keys whose newest value looks damaged.
 type doubts map[string]doubt
 
-// doubtsAt returns the keys whose value at revision looks damaged. c may be nil.
+// doubtsAt returns the keys whose value at the given revision looks damaged. c may be nil.
 func (c *check) doubtsAt(ctx context.Context, h *history, revision int64) doubts {
 	found := make(doubts)
 	if c == nil || len(c.suspects) == 0 {
@@ -40,8 +40,8 @@ func (c *check) doubtsAt(ctx context.Context, h *history, revision int64) doubts
 	return found
 }
 
-// doubts returns the keys whose values still look damaged after the base's entries are applied. It does not rely on
-// entries that etcd may have refused.
+// doubts returns the keys whose values still look damaged after the base's entries are applied. An entry that etcd may
+// have refused does not count as replacing a damaged value.
 func (b *base) doubts(ctx context.Context, h *history) (doubts, error) {
 	c := b.check
 	found := c.doubtsAt(ctx, h, b.revision)

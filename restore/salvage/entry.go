@@ -13,8 +13,8 @@ import (
 // Position is the place of an entry in the raft log.
 type Position struct{ Term, Index uint64 }
 
-// Compare orders positions as raft does: by term, then by index. In any majority of the members, the log that ends at
-// the highest position contains every committed entry.
+// Compare orders positions as raft does: by term, then by index. Among the logs of any majority of the members, the log
+// with the highest last position contains every committed entry.
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
 }

@@ -42,8 +42,8 @@ type leaseSpan struct {
 
 func (l leaseSpan) endedBefore(index uint64) bool { return l.revoked != 0 && l.revoked <= index }
 
-// compareLogs compares the logs of two members. They overlap if they have an entry in common. They fork if they have
-// conflicting entries that a single cluster cannot have written.
+// compareLogs compares the logs of two members. overlap is true if the logs have an entry in common. fork is true if
+// their entries conflict in a way that is impossible within one cluster.
 func compareLogs(a, b *log) (overlap, fork bool) {
 	for _, e := range a.entries {
 		others := b.entries.after(e.Index - 1)
@@ -131,7 +131,8 @@ func (h *history) buildIndex(ctx context.Context) error {
 }
 
 func (h *history) addWrite(index uint64, w write) {
-	// Each entry adds at most one revision. A revision above the index proves that the log did not start with an empty db.
+	// Each entry adds at most one revision. If a write expects a revision that is higher than its own raft index, the log
+	// therefore cannot have started with an empty db.
 	if w.expects > int64(index) {
 		h.bootstrapped = false
 	}

@@ -133,7 +133,7 @@ func (l *log) readFile(name string, isLast bool) error {
 	}
 
 	// etcd preallocates the last WAL file, so a file without trailing zeros was truncated. The exception is a file that
-	// etcd repaired itself, in which case it kept a ".broken" copy.
+	// etcd has truncated during its own repair. etcd then leaves a ".broken" copy of the file.
 	isCut := end == 0 || isLast && used == info.Size() && !exists(name+".broken")
 	if used > end || isCut {
 		l.markGap()
@@ -194,8 +194,8 @@ func (l *log) append(f frame, loaded *raftpb.Entry) error {
 		l.runStart = n
 	}
 
-	// Term 1 holds the entries that add the initial members. A restored cluster also has these entries, but they are
-	// followed by a raft snapshot.
+	// Term 1 holds the entries that add the initial members. A restored cluster also has these entries, but a raft
+	// snapshot follows them, and its db did not start empty.
 	if e.previous == 1 && e.Term > 1 {
 		l.bootstrapped = l.entries[l.runStart].Index == 1 && !l.restored
 	}

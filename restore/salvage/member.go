@@ -144,7 +144,8 @@ func filesIn(dir string) datadir.Files {
 
 // describeDB records in m the state and the damage of the db that etcd would start with.
 func (m *Member) describeDB() {
-	// If etcd was killed before it installed a db that the leader had sent, it would start with the sent db.
+	// The leader may have sent this member a new db. If etcd was killed before installing that db, it uses the new db at
+	// its next start.
 	db := m.dbs[0]
 	for _, sent := range m.dbs[1:] {
 		isBehind := len(db.trees) == 0 || db.trees[0].RaftIndex < m.log.snapshot

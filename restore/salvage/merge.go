@@ -70,9 +70,9 @@ func (m *merge) missing() ranges {
 	return missing
 }
 
-// lacksBeginning reports whether the tree has lost its oldest records. The evidence is an older record in another tree
-// that no compaction can have removed. This happens if the root page of a subtree is mistaken for the root of the whole
-// tree.
+// lacksBeginning reports whether the tree has lost its oldest records. Such a loss happens if the root page of a subtree
+// is mistaken for the root of the whole tree. The loss shows when another tree has an older record, and no compaction can
+// have removed that record from this tree.
 func (m *merge) lacksBeginning() bool {
 	return slices.ContainsFunc(m.others, func(other *tree) bool {
 		isOlder := other.first != 0 && other.first < m.first && !m.lost.has(other.first)
@@ -103,7 +103,7 @@ func (m *merge) records(ctx context.Context, h *history) iter.Seq[mergedRecord] 
 	}
 }
 
-// votedRecords reads all trees in step, and yields the best copy of each record.
+// votedRecords reads all trees side by side, in order of revision. For each record, it yields the version that wins the [vote].
 func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRecord] {
 	return func(yield func(mergedRecord) bool) {
 		var all, copies []*cursor
@@ -133,7 +133,7 @@ func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRec
 	}
 }
 
-// atLowest appends the cursors with the lowest revision to its first argument, and returns the result.
+// atLowest returns the cursors that are at the lowest revision. It collects them in its first argument, which must be empty.
 func atLowest(lowest, all []*cursor) []*cursor {
 	for _, c := range all {
 		switch {
@@ -191,8 +191,8 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 
 // compareDamage returns 1 if only b looks damaged, -1 if only a looks damaged, and 0 otherwise.
 //
-// The two values must begin with the same bytes. If they do not, the seemingly intact copy may have lost the prefix
-// that marks a Kubernetes value, which would hide its damage.
+// It also returns 0 if the two values begin with different bytes. The seemingly intact value may then have lost the
+// prefix that marks a Kubernetes value. Without that prefix, its damage would go unnoticed.
 func compareDamage(a, b dbfile.Record) int {
 	beginsAlike := func(sound, damaged dbfile.Record) bool {
 		return bytes.HasPrefix(sound.Value, damaged.Value[:len(protobufMagic)])

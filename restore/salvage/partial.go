@@ -113,7 +113,8 @@ func (p *partial) addScanned(r dbfile.Record) {
 	}
 	p.newest.set(r)
 
-	// A put stores its revision twice, so damage would be noticed. A deletion does not, so its revision is not trusted.
+	// The record of a put stores its revision twice, so a damaged revision would be noticed. The record of a deletion
+	// stores it only once, so that revision is not trusted.
 	if !r.Tombstone {
 		p.revision = max(p.revision, r.Main)
 	}

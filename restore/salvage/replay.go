@@ -132,9 +132,9 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 
 // putsOnlyNested reports whether all puts of a transaction are in nested transactions.
 //
-// Before 3.5.33, 3.6.14 and 3.7.1, etcd accepted such a transaction despite a NOSPACE alarm. The log does not record
-// the etcd version, so a salvage always accepts it. Newer versions rarely log such a transaction during the alarm, and
-// their error does not promise the client that nothing was written.
+// Before 3.5.33, 3.6.14 and 3.7.1, etcd accepted such a transaction despite a NOSPACE alarm. The log does not record the
+// etcd version, so a salvage always accepts it. This is acceptable for newer versions too: they rarely log such a
+// transaction during the alarm, and the error that they return does not promise that nothing was written.
 func putsOnlyNested(txn *etcdserverpb.TxnRequest) bool {
 	return txn != nil && !slices.ContainsFunc(slices.Concat(txn.GetSuccess(), txn.GetFailure()), func(op *etcdserverpb.RequestOp) bool {
 		return op.GetRequestPut() != nil
@@ -158,7 +158,8 @@ func changesData(r *etcdserverpb.InternalRaftRequest) bool {
 		r.Range == nil && r.Authenticate == nil && r.AuthStatus == nil && r.AuthUserGet == nil && r.AuthRoleGet == nil && r.AuthUserList == nil && r.AuthRoleList == nil
 }
 
-// finish sets the db's consistent index to last, and schedules the compaction if it is new.
+// finish sets the db's consistent index to the given position. It also schedules the given compaction if that compaction
+// is new.
 func finish(tx backend.BatchTx, last Position, compaction int64) {
 	tx.LockOutsideApply()
 	if scheduled, _ := mvcc.UnsafeReadScheduledCompact(tx); compaction > scheduled {

@@ -81,8 +81,9 @@ func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserve
 	return all
 }
 
-// canFail returns a predicate that reports whether an operation could make the whole transaction fail. If so, the
-// outcome of the target operation cannot be predicted from the target alone.
+// canFail returns a predicate that reports whether an operation could make the whole transaction fail. target is the
+// operation that the caller examines. If the transaction could fail, target alone does not show whether its write took
+// effect.
 func canFail(target *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
 	return func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()

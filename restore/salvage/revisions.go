@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Revisions is a range of main revisions, including both ends.
+// Revisions is a range of etcd revisions, including both ends. It ignores the sub revisions within a transaction.
 type Revisions struct{ First, Last int64 }
 
 // noEnd is the upper bound of a revision range whose end is unknown.
@@ -19,7 +19,7 @@ const noEnd = math.MaxInt64
 // ranges is a set of revisions. The ranges are sorted, and neither overlap nor touch.
 type ranges []Revisions
 
-// from returns the ranges that end at a revision or later.
+// from returns the ranges that contain the given revision or lie after it.
 func (s ranges) from(revision int64) ranges {
 	return s[sort.Search(len(s), func(i int) bool { return s[i].Last >= revision }):]
 }
@@ -95,8 +95,8 @@ func (d digests) has(r dbfile.Record) bool {
 	return found
 }
 
-// compare compares the revisions that two dbs have in common. related reports whether most of the newest common records
-// match. differs reports whether any common record does not match.
+// compare compares the records of two dbs at the revisions that both contain. related reports whether most of the newest
+// common records match. differs reports whether any common record does not match.
 //
 // Cluster ids cannot prove that dbs are related, because a restored cluster may reuse the old ids.
 func (d digests) compare(other digests) (related, differs bool) {

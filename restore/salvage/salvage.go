@@ -31,8 +31,8 @@ type Options struct {
 	WALDir string   // etcd's --wal-dir; use it only with a single data directory
 
 	// Snapshots, if not nil, supplies snapshots as additional sources, the most promising first. Its argument is the
-	// cluster id, or 0 if the id is lost. The sequence is read only as long as more snapshots can help. Snapshots from
-	// a different history are ignored.
+	// cluster id, or 0 if the id is lost. The salvage stops reading the sequence once further snapshots cannot help.
+	// Snapshots from a different history are ignored.
 	Snapshots func(cluster uint64) iter.Seq[Snapshot]
 
 	// AcceptPartial allows [Plan.Write] to write a [Partial] result. A partial result is then preferred over an older
@@ -52,11 +52,12 @@ type Plan struct {
 	Members []*Member       // sorted by the end of their logs, newest first
 	Cluster []dbfile.Member // the membership at the end of the log, including members whose directory was not given
 
-	// Voters is the number of voters in the cluster. Survivors is the number of voters whose log was given and has an intact end.
+	// Voters is the number of voters in the cluster. Survivors is the number of voters whose log is among the given
+	// directories and has not lost its last entries.
 	Voters, Survivors int
 
-	// Strangers are the given members that are not part of the cluster according to the newest log. Either they were
-	// removed, or that log comes from a member that was started with --force-new-cluster.
+	// Strangers are the members whose directories were given, but that the newest log does not list. Either they were
+	// removed from the cluster, or that log comes from a member that was started with --force-new-cluster.
 	Strangers []*Member
 
 	Verdict  Verdict

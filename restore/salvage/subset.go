@@ -19,8 +19,8 @@ type subset struct {
 	keys   map[string]bool
 	ranges map[[2]string]bool
 
-	// leases are the leases that the entries use. All keys of these leases are needed: a revocation deletes the keys,
-	// and a put with a lease requires permission for the keys.
+	// leases are the leases that the entries use. All keys of these leases are needed: a revocation deletes the keys, and
+	// a put with a lease requires permission for every key of that lease.
 	leases map[int64]bool
 }
 

@@ -159,8 +159,8 @@ func (t *tree) readBuckets(ctx context.Context) {
 	}
 }
 
-// findLostPages records which revisions may have been on unreadable pages. It uses the range between the readable
-// records before and after each page. The keys in the parent page would give a smaller range, but may themselves be
+// findLostPages records which revisions may have been on unreadable pages. It uses the range between the readable records
+// before and after each page. The bbolt keys in the parent page would give a smaller range, but may themselves be
 // damaged.
 func (t *tree) findLostPages(ctx context.Context) {
 	inGap := false

@@ -62,8 +62,8 @@ func unmarshalStrictly(data []byte, m proto.Message) error {
 
 // scanWAL calls found for each record with a correct checksum. It returns the offset after which the file contains only zeros.
 //
-// After damage, it searches word by word for the next frame. That frame cannot be verified, but its checksum is used to
-// verify the following record.
+// After damage, it searches word by word for the next frame. The record in that frame cannot be verified, because its
+// checksum continues from the damaged record. Its stored checksum still serves to verify the record after it.
 func scanWAL(file *os.File, size int64, found func(frame, *walpb.Record)) (used int64, err error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), 64<<10)
 	var sum uint32

@@ -157,7 +157,8 @@ func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, e
 	return r, errors.Join(err, be.Close())
 }
 
-// update applies the raft entries to a temporary subset of db, and copies the changes back through db's open backend.
+// update applies the raft entries to a temporary db that has only the keys they need; see [subset]. It then copies the
+// changes back into the full db, through the open backend.
 func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Result, error) {
 	small := db + ".subset"
 	keys, err := subsetOf(ctx, p.base.entries)
