@@ -38,14 +38,14 @@ type FollowOptions struct {
 }
 
 const (
-	// pollsPerSegment is how many times per capture interval a follower polls for the next segment.
+	// pollsPerSegment is how often a follower polls the store during the usual interval between two segments of the change log.
 	pollsPerSegment = 3
 
 	// retryEvery is the longest time between two attempts after a failure.
 	retryEvery = 10 * time.Second
 
-	// staleAfter is the age at which a standby is considered out of date. It allows for two heartbeats of an idle
-	// cluster's capture.
+	// staleAfter is the age at which a standby is considered out of date. An idle cluster still adds a segment to the
+	// change log at each heartbeat, and this age allows for two heartbeats.
 	staleAfter = 2 * changelog.Heartbeat
 )
 
@@ -187,7 +187,8 @@ func (f *follower) refresh(ctx context.Context) (logErr, backupErr error) {
 // advance applies the segments that d does not have yet. If poll is set, it uses [changelog.Log.Poll], which reads only
 // single segments.
 func (f *follower) advance(ctx context.Context, d *db, poll bool) error {
-	// Tolerate a HashKV mismatch. The hash may come from a corrupt member, in which case the next hash verifies the db.
+	// Tolerate a HashKV mismatch. The hash in the log may come from a corrupt member. If so, the next hash in the log
+	// will show that the db is correct.
 	d.lenient = true
 
 	log := logOf(f.catalog, d.state.Lineage)

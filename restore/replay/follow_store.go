@@ -66,8 +66,8 @@ func (s State) isAheadOf(n Newest) bool {
 	return s.Time.After(n.Until)
 }
 
-// keepsUpWith reports whether the standby is close enough to n, the newest data in another store. A lag of a few
-// segments is normal between two running captures.
+// keepsUpWith reports whether the standby is close enough to n, the newest data in another store. Each store has its own
+// change log, so it is normal for the standby to be a few segments behind n.
 func (s State) keepsUpWith(n Newest) bool {
 	const segments = 3
 	return n.Backup.ID == s.Backup && (n.Revision == s.Revision || n.Until.Sub(s.Time) <= segments*s.interval)

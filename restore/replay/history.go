@@ -112,7 +112,7 @@ func (h *History) Periods() (periods []snapshot.Period) {
 	return periods
 }
 
-// bases returns the backups from which a replay of span s can reach revision, newest first.
+// bases returns the backups from which a replay of span s can reach the given revision, newest first.
 func (h *History) bases(s changelog.Span, revision int64) (bases []*snapshot.Backup) {
 	for _, b := range slices.Backward(h.backups) {
 		if s.Continues(revisionOf(b)) && revisionOf(b) <= revision {
@@ -122,7 +122,7 @@ func (h *History) bases(s changelog.Span, revision int64) (bases []*snapshot.Bac
 	return bases
 }
 
-// At returns the moment for a revision, or nil if the revision cannot be reached by replaying the log onto any backup.
+// At returns the moment for the given revision, or nil if the revision cannot be reached by replaying the log onto any backup.
 func (h *History) At(revision int64) *Moment {
 	for _, s := range slices.Backward(h.spans) {
 		if bases := h.bases(s, revision); len(bases) > 0 && revision <= s.Last {
@@ -161,7 +161,8 @@ func (h *History) Now() (*Moment, error) {
 // not continue from the newest backup.
 func (h *History) End() (*Moment, time.Time) {
 	revision, until, unsigned := h.end()
-	// If the log ends with unsigned segments, its end time is later than the revision. Use the backup's time instead.
+	// If the log ends with unsigned segments, its end time includes them, but the revision does not. Use the time of the
+	// newest backup instead.
 	if unsigned != nil {
 		until = h.backups[len(h.backups)-1].Started
 	}
@@ -203,8 +204,9 @@ func (h *History) IsLocked(ctx context.Context) (bool, error) {
 	return h.log.IsLocked(ctx, h.spans[len(h.spans)-1])
 }
 
-// Lost returns a [fail.ErrVerification] if revision cannot be reached because part of the log is damaged or missing. It
-// returns nil if the revision was never captured: it lies in a hole of the capture, or after the end of the log.
+// Lost returns a [fail.ErrVerification] if the given revision cannot be reached because part of the change log is damaged
+// or missing. It returns nil if the revision was never recorded in the log, because recording was interrupted or the log
+// ends earlier.
 func (h *History) Lost(revision int64) error {
 	i := slices.IndexFunc(h.backups, func(b *snapshot.Backup) bool { return revisionOf(b) >= revision })
 	if i == 0 {
@@ -227,8 +229,8 @@ func (h *History) Lost(revision int64) error {
 			reached = s.Last
 			damage = s.Damage
 		case s.First-1 > reached && isNewest:
-			// A capture takes a backup before it resumes after a hole. A gap after the newest backup therefore means
-			// lost segments.
+			// If the recording of changes has missed revisions, it takes a backup before it resumes. A gap after the
+			// newest backup therefore means that stored segments were lost.
 			missing := holeError(reached+1, s.First-1)
 			damage = cmp.Or(damage, h.damage, missing)
 		}

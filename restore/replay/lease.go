@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// unknownTTL is the TTL, in seconds, of a lease that ended before the capture could look it up. The value is the
-// default TTL of etcd's sessions.
+// unknownTTL is the TTL, in seconds, of a lease that ended before its TTL could be recorded in the change log. The value
+// is the default TTL of etcd's sessions.
 const unknownTTL = 60
 
 // putLease adds a lease or updates its TTL. ttl is 0 if unknown.

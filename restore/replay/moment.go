@@ -21,11 +21,13 @@ type Moment struct {
 	// Backup is the newest backup at or before Revision. If it is damaged, [Moment.Build] replaces it with an older backup.
 	Backup *snapshot.Backup
 
-	// Uncaptured is set if the capture was behind at the requested time, so the cluster may already have been past
-	// Revision. It is the time at which the following revisions were finally captured.
+	// Uncaptured is set if the change log was lagging behind the cluster at the requested time. The cluster may then
+	// already have been past Revision. The value is the time at which the log finally recorded the revisions after
+	// Revision.
 	Uncaptured time.Time
 
-	// Others are additional revisions that match the requested time, because the capture's clock was set back.
+	// Others are additional revisions that match the requested time, because the clock of the host that wrote the change
+	// log was set back.
 	Others []int64
 
 	Lenient  bool                    // tolerate a HashKV mismatch; see [State.Mismatch]

@@ -126,7 +126,7 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 const usualHashGap = 5 * time.Minute
 
 // isNearTarget reports whether a HashKV with the given time may be the last HashKV of the replay. Earlier HashKVs are
-// skipped, because each comparison reads the whole db. It also updates d.lastHashTime.
+// skipped, because each comparison reads the whole db. isNearTarget also updates d.lastHashTime.
 func (d *db) isNearTarget(at time.Time) bool {
 	gap := max(at.Sub(cmp.Or(d.lastHashTime, at)), usualHashGap)
 	d.lastHashTime = at
@@ -176,7 +176,7 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 		"to use the backup without the change log, specify its id")
 }
 
-// applyNotes applies the leases and the compaction that the capture recorded at the end of a segment.
+// applyNotes applies the leases and the compaction that are recorded at the end of a segment.
 func (d *db) applyNotes(s *changelog.Segment) error {
 	if s.Last < d.state.Revision {
 		return nil

@@ -15,11 +15,11 @@ import (
 
 // AtTime returns the moment of the newest revision that is known to have been written by the given time.
 //
-// It returns nil if the log does not cover the time. It also returns nil if the capture was not running at that time
-// and a backup's own history covers the time.
+// It returns nil if the change log does not cover the time. It also returns nil if no changes were being recorded at that
+// time, but the revision history inside a backup covers it.
 //
-// If the capture's clock was set back, the time may occur more than once. AtTime chooses the first occurrence at which
-// the capture was running.
+// If the clock of the log's writer was set back, the time may occur more than once. AtTime chooses the first occurrence
+// at which changes were being recorded.
 func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
 	inBackup := slices.ContainsFunc(h.backups, func(b *snapshot.Backup) bool { return !at.Before(b.Period().Since) && !at.After(b.Started) })
 	readings, damage, err := h.readingsAt(ctx, at)
@@ -62,7 +62,7 @@ func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog
 		for _, r := range readings {
 			r.Revision = max(r.Revision, revisionOf(bases[len(bases)-1]))
 
-			// While the capture was stopped, a backup may have recorded a newer revision.
+			// While no changes were being recorded, a backup may have recorded a newer revision.
 			i := slices.IndexFunc(bases, func(b *snapshot.Backup) bool { return !b.Finished.After(at) })
 			if i >= 0 && !r.Late.IsZero() && len(readings) == 1 {
 				r.Revision = max(r.Revision, revisionOf(bases[i]))

@@ -27,8 +27,8 @@ func (q Query) isInPeriod(p snapshot.Period) bool {
 	return !q.Time.Before(p.Since) && !q.Time.After(p.Until)
 }
 
-// isReachedBy reports whether a store's candidate is known to contain the requested revision or time. If it returns false, only
-// the backup's db can show whether it does.
+// isReachedBy reports whether a store's candidate is known to contain the requested revision or time. If the result is
+// false, the candidate may still contain that moment, but only the backup's db can show this.
 func (q Query) isReachedBy(a *candidate) bool {
 	return a.Moment != nil || q.isInPeriod(a.Backup.Period())
 }

@@ -82,7 +82,7 @@ type Choice struct {
 
 	Unreadable error // a newer backup cannot be read, and no other store has its data
 	Damage     error // later changes were captured, and no store can restore them
-	Unread     error // the change log in Store cannot be read at the moment
+	Unread     error // the change log in Store cannot be read right now
 
 	stores *Stores
 }
@@ -228,8 +228,8 @@ func (c *Choice) addPassed(a *candidate) {
 	slices.SortStableFunc(c.Later, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
 }
 
-// addDataLoss records damage in a store that held newer data than the best candidate. Without this, an intact store with old
-// data would hide the loss.
+// addDataLoss records in c that a store is damaged, if that store held newer data than the best candidate. Otherwise,
+// choosing an intact store with older data would hide the loss.
 func (c *Choice) addDataLoss(q Query, best, a *candidate) {
 	if slices.ContainsFunc(a.found.Passed, best.missesDataOf) {
 		c.Unreadable = cmp.Or(c.Unreadable, a.found.Doubt)

@@ -12,10 +12,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// compare returns a positive number if a is a better candidate than b. Both candidates belong to one lineage, so revisions count
-// before times.
+// compare returns a positive number if a is a better candidate than b. Both candidates belong to one lineage, so their
+// revisions are compared before their times.
 //
-// Missing keys and damage only break ties. An older state is never chosen because a key is missing.
+// A missing decryption key or a damaged change log only breaks a tie. A missing key therefore never causes an older state
+// to be chosen.
 func (q Query) compare(a, b *candidate) int {
 	prefer := func(has func(*candidate) bool) int {
 		switch {
@@ -70,8 +71,9 @@ func (q Query) usable(all []*candidate) []*candidate {
 	return found
 }
 
-// isSuspiciousElsewhere reports whether b looks trustworthy in its own store, but another store marks it as suspicious. This happens
-// if b's store was lost with the cluster, because that store then has no earlier backup that would reveal the data loss.
+// isSuspiciousElsewhere reports whether b looks trustworthy in its own store, but another store marks it as suspicious.
+// This happens if b's store was lost with the cluster, because the re-created store has no earlier backup to show that b
+// has lost data.
 func isSuspiciousElsewhere(b *snapshot.Backup, all []*candidate) bool {
 	if b.Suspicious != "" {
 		return false
@@ -161,8 +163,8 @@ func newestOf(found []*candidate) *candidate {
 	return slices.MaxFunc(found, func(a, b *candidate) int { return a.date().Compare(b.date()) })
 }
 
-// date returns the time by which lineages are ordered. It may be up to an hour in the future, as for the lineages of a
-// single store.
+// date returns the time by which lineages are ordered. The time may be up to an hour in the future. The same limit
+// applies when the lineages of a single store are ordered.
 func (a *candidate) date() time.Time {
 	if began := a.Backup.Started; began.After(a.Until) && !a.Catalog.IsFarFuture(began) {
 		return began

@@ -18,7 +18,8 @@ type OtherName struct {
 	Newest *snapshot.Backup // the newest trusted backup under Name
 
 	// HasMoved means that Name has replaced the original name: its backups began after the last backup under the original
-	// name, and the members have the same addresses. If Name has only one backup, the gap must be longer than a day.
+	// name, and the members have the same addresses. If Name has only one backup, that backup must be more than a day
+	// newer than the last backup under the original name.
 	HasMoved bool
 }
 
@@ -34,8 +35,8 @@ func FindOtherName(ctx context.Context, log *slog.Logger, catalog *snapshot.Cata
 	return other
 }
 
-// WarnOfOtherName warns that the command ignores the backups under another name. The hint is advice, followed by the
-// --cluster flag that selects that name.
+// WarnOfOtherName warns that the command ignores the backups under another name. The warning's hint consists of the
+// advice argument, followed by the --cluster flag that selects that name.
 func WarnOfOtherName(log *slog.Logger, other *OtherName, advice string) {
 	log.Warn("ignoring newer backups under the name "+other.Name+", which come from this cluster or a copy of it",
 		"newest", other.Newest.ID, "hint", advice+" --cluster "+text.Quote(other.Name))

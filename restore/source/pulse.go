@@ -61,8 +61,8 @@ func (c *Choice) End() string {
 // HasBranched reports whether the cluster was reverted to an older state, and has continued in a suspicious lineage after
 // c.Until. The cluster's revision may since have risen above the chosen revision again.
 //
-// A lineage with less than half of the revisions does not count. As in package snapshot, it is assumed to have started on
-// an empty disk.
+// A lineage does not count if its revision is less than half of the chosen backup's revision. As in package snapshot,
+// such a lineage is assumed to have started on an empty disk.
 func (c *Choice) HasBranched() bool {
 	chosen := c.Backup
 	return slices.ContainsFunc(c.Later, func(b *snapshot.Backup) bool {

@@ -77,8 +77,8 @@ func (s *SalvageSources) open(ctx context.Context, src *Source) (salvage.Snapsho
 	}
 	s.opened = append(s.opened, in)
 
-	// A damaged file is accepted, because its intact pages can help. A backup must pass the checks, because someone may
-	// have tampered with the store.
+	// A snapshot file is accepted even if it is damaged, because its intact pages can help. A backup from a store must
+	// pass the checks, because someone may have tampered with the store.
 	if in.DB == nil || src.Backup != nil {
 		err = in.Readable()
 		if err == nil {

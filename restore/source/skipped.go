@@ -36,9 +36,9 @@ func (c *Choice) Outlived() *snapshot.Backup {
 	return newest
 }
 
-// suspiciousSince returns the time of the first suspicious backup after the trusted backup. That first backup may have been
-// pruned, so the time is derived from the oldest suspicious backup that remains. If the time is unknown, the result is the
-// start of the trusted backup.
+// suspiciousSince returns the time of the first suspicious backup after the trusted backup. That first backup may have
+// been pruned, so the time is derived from the oldest suspicious backup that remains. If the time is unknown, the result
+// is the time at which the trusted backup started.
 func suspiciousSince(oldest, trusted *snapshot.Backup) time.Time {
 	switch o := oldest.Origin; {
 	case o == nil:
