@@ -27,7 +27,8 @@ type edit struct {
 	// hasHash reports whether hash is set. It is false if healthy members could return different hashes for the revision.
 	hasHash bool
 
-	// leases are the ids of the leases to re-create. Keys used them at the revision to keep, but they ended later.
+	// leases are the ids of the leases to re-create. At the revision to keep, keys were still attached to these leases.
+	// The leases ended after that revision.
 	leases []uint64
 
 	// leftOut are the keys to delete. They are deleted in one transaction, directly after the revision to keep.
@@ -106,10 +107,10 @@ func openDB(f *os.File) (*dbfile.File, error) {
 	return dbfile.Open(f, fi.Size())
 }
 
-// endedLeases returns the leases that keys used at revision, but that the db no longer contains. The restore must
-// re-create these leases, or their keys would never expire.
+// endedLeases returns the leases that had keys attached at the given revision, but that the db no longer contains. The
+// restore must re-create these leases, or their keys would never expire.
 func endedLeases(ctx context.Context, db *dbfile.File, revision int64) ([]uint64, error) {
-	// The lease bucket is sorted by id, so the present ids are collected in sorted order.
+	// The lease bucket is sorted by id, so the ids of the existing leases are collected in sorted order.
 	var present, ended []uint64
 	err := db.ForEachLease(ctx, func(l dbfile.Lease) error {
 		present = append(present, uint64(l.ID))

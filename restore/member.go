@@ -107,8 +107,8 @@ func checkBump(revision int64, by uint64) error {
 	return nil
 }
 
-// bump adds an empty record at revision, so that the next write gets a higher revision. It also marks all earlier
-// revisions as compacted, which forces watchers to restart.
+// bump adds an empty record at the given revision, so that the next write gets a higher revision. It also marks all
+// earlier revisions as compacted, which forces watchers to restart.
 func bump(be backend.Backend, revision int64) {
 	tx := be.BatchTx()
 	tx.LockOutsideApply()

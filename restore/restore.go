@@ -33,9 +33,9 @@ import (
 // billion revisions between a snapshot and its restore.
 const KubernetesBump = 1_000_000_000
 
-// KubernetesBumpAbove returns a bump that raises a snapshot's revision above highest, the highest revision that the
-// cluster is known to have had. [KubernetesBump] is not enough if an earlier restore of the same snapshot has already
-// bumped the cluster.
+// KubernetesBumpAbove returns a bump that raises a snapshot's revision above the highest revision that the cluster is
+// known to have had. [KubernetesBump] is not enough if an earlier restore of the same snapshot has already bumped the
+// cluster.
 //
 // The result is a multiple of KubernetesBump, so that all hosts compute the same bump even if a backup is added in the meantime.
 func KubernetesBumpAbove(revision, highest int64) uint64 {

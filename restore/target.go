@@ -129,7 +129,8 @@ func (t *target) existingMemberError(revision int64) error {
 	has := ""
 	if existing := revisionOf(db); existing > 0 {
 		has = fmt.Sprintf(", at revision %d", existing)
-		// A very large lead comes from the bump of an earlier restore, and does not mean that the data is newer.
+		// If the existing db is very far ahead of the snapshot, an earlier restore has bumped its revision. That does not
+		// mean that its data is newer.
 		if revision > 0 && existing > revision && existing-revision < KubernetesBump/2 {
 			has += fmt.Sprintf(", which is newer than the snapshot (revision %d)", revision)
 		}

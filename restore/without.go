@@ -24,13 +24,13 @@ import (
 // is named after the key and contains the value.
 const leftOutDir = "left-out"
 
-// A Selection chooses keys that exist in a verified snapshot at revision.
+// A Selection chooses among the keys that exist in a verified snapshot at the given revision.
 type Selection func(ctx context.Context, db *dbfile.File, revision int64) (keys [][]byte, err error)
 
 // LeftOut returns the directory in which a restore saves the values of the keys that [Options.Without] omits.
 func LeftOut(dataDir string) string { return filepath.Join(dataDir, "member", leftOutDir) }
 
-// saveValues writes the values of the given keys, as of revision, to files below dir.
+// saveValues writes the values that the keys had at the given revision to files below dir.
 func saveValues(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, dir string) error {
 	if len(keys) == 0 {
 		return nil
@@ -55,7 +55,7 @@ func saveValues(ctx context.Context, db *dbfile.File, revision int64, keys [][]b
 	})
 }
 
-// deleteKeys deletes keys in one transaction at revision, as a client would, so that watchers see the deletions.
+// deleteKeys deletes keys in one transaction at the given revision, as a client would, so that watchers see the deletions.
 func deleteKeys(tx backend.UnsafeWriter, revision int64, keys [][]byte) error {
 	for i, key := range keys {
 		value, err := proto.Marshal(&mvccpb.KeyValue{Key: key})

@@ -54,8 +54,8 @@ func (s *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 	return check
 }
 
-// bumpThreshold is the smallest increase of the revision that is taken as a bump. It is more than a cluster writes
-// between its restore and the check, and less than any bump.
+// bumpThreshold is the smallest increase of the revision that counts as a bump, a deliberate jump during the restore. A
+// cluster writes fewer revisions than this between its restore and the check, and every bump is larger.
 const bumpThreshold = 1_000_000
 
 // compareRevision checks that the revision did not go backward, which would make Kubernetes watchers miss changes.
@@ -79,7 +79,7 @@ func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
 	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match,
 		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", cluster.keys, s.keys, writes)}
 
-	// A revision bump leaves a marker record without a key, which a snapshot's key count includes.
+	// A revision bump leaves a marker record that has no key. A snapshot's key count includes that record.
 	const marker = 1
 	if missing := s.keys - cluster.keys; missing > writes+marker {
 		check.Verdict = snapshot.NotComparable // a single request can delete many keys

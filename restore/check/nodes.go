@@ -60,8 +60,8 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 }
 
 // MissingNodes returns advice about the nodes whose kubelets have not reconnected, or "" if no node is missing. If no
-// kubelet has reconnected yet, it is too early to say which nodes are gone, and the advice is to run checkCommand
-// later.
+// kubelet has reconnected yet, it is too early to say which nodes are gone, and the advice is to run the given command
+// again later.
 func MissingNodes(nodes []Node, now time.Time, checkCommand string) string {
 	var names []string
 	for _, n := range nodes {

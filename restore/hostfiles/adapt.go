@@ -47,8 +47,8 @@ func isOnHost(f snapshot.HostFile) bool {
 }
 
 // adaptConfig changes the installer's configuration files from a backup, so that the settings of another host do not take
-// effect on this host. The user has no chance to correct the files, because the runbooks of earlier versions run the
-// installer right after this command.
+// effect on this host. This cannot be left to the user, because runbooks written by earlier etcdha versions start the
+// installer right after the files are restored.
 func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id string) (adapted []snapshot.HostFile) {
 	hasHostConfig := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
 		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })

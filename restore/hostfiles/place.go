@@ -60,8 +60,8 @@ func Restore(ctx context.Context, files []snapshot.HostFile, o Options) error {
 	for _, f := range files {
 		f.Data = forThisNode(f)
 		state, err := p.place(f)
-		// The restored configuration comes before the files that it names. Use a new placer, which reads that
-		// configuration.
+		// The installer's configuration is restored before the files that it names, so it may have changed since p was
+		// created. A new placer reads the current configuration.
 		if state == Differs {
 			state, err = newPlacer(o.Log, o.Apply).reconcile(&f, files, o.BackupID)
 		}

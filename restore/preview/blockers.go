@@ -53,8 +53,8 @@ func (c *contents) addEndpointSlice(namespace string, value []byte) {
 	}
 }
 
-// addBlocker records the in-cluster Services that an object makes kube-apiserver depend on. It handles admission
-// webhooks that must not fail, conversion webhooks of custom resources, and aggregated APIs.
+// addBlocker records the in-cluster Services that kube-apiserver has to call because of the given object. It handles
+// admission webhooks that must not fail, conversion webhooks of custom resources, and aggregated APIs.
 func (c *contents) addBlocker(id objects.ID, value []byte) {
 	switch id.Type.String() {
 	case "validatingwebhookconfigurations.admissionregistration.k8s.io":

@@ -31,8 +31,9 @@ type Preview struct {
 	Volumes  []Volume  // volumes whose claim has changed since the snapshot
 }
 
-// New previews the restore of snapshot. present is a snapshot of the present cluster, and may be nil. prefix is
-// kube-apiserver's --etcd-prefix. The remaining arguments are the keys that the restore omits.
+// New previews the restore of the given snapshot. The argument named present is a second snapshot, which shows the
+// cluster as it is now. It may be nil. prefix is kube-apiserver's --etcd-prefix. The remaining arguments are the keys
+// that the restore omits.
 //
 // New needs 16 bytes of memory for each key, and more for nodes, Pods and volumes.
 func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, without ...[]byte) (*Preview, error) {

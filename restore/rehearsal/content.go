@@ -15,9 +15,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// compareContent compares every live key of the bumped members with the snapshot. HashKV cannot be used, because all
-// revisions before the bump are compacted. Instead, the digests of the keys are summed, so that their order does not
-// matter.
+// compareContent compares every live key of the members with the snapshot, after a restore with a revision bump. HashKV
+// cannot be used, because all revisions before the bump are compacted. Instead, the digests of the keys are summed, so
+// that their order does not matter.
 func (s *stages) compareContent(ctx context.Context) (string, error) {
 	want, borders, err := s.snapshotContent(ctx)
 	if err != nil {

@@ -191,8 +191,8 @@ func (r *rehearsal) quota() int64 {
 	return max(etcdflags.DefaultQuota, 2*r.snap.Size)
 }
 
-// run runs all stages. If the Keep callback is set, the first cluster stays up while the bumped restore is rehearsed,
-// and is then passed to Keep.
+// run runs all stages. If the Keep callback is set, the first cluster stays up while a second cluster rehearses the
+// restore with a revision bump. Keep then receives the first cluster.
 func (r *rehearsal) run(ctx context.Context) error {
 	bumped := func() error {
 		if !r.Kubernetes {

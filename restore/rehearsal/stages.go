@@ -64,7 +64,8 @@ func (s *stages) run(ctx context.Context) error {
 		{"keys", s.compareSample},
 		{"write", s.write},
 	}
-	// A bump compacts the snapshot's revision, which the "hash" and "keys" stages need.
+	// The "hash" and "keys" stages read at the snapshot's revision. A revision bump marks that revision as compacted, so
+	// they cannot run.
 	if s.bumped {
 		rest[2].name = "content"
 		rest[2].fn = s.compareContent

@@ -68,7 +68,7 @@ func (c *Cluster) installerDataLost() Disaster {
 }
 
 // installerFiles returns the step that restores the installer's files from the backup. The step checks that the backup
-// contains the old key before it moves any new key aside.
+// contains the cluster's original key file. Only then does it move aside any keys that the installer has newly generated.
 func (c *Cluster) installerFiles(flags string) Step {
 	const restore = "etcdha restore files latest"
 	key := text.Quote(c.Installer.Keep[0])

@@ -40,7 +40,7 @@ func (f *Fleet) Connect(ctx context.Context, named []string) error {
 		logins = append(logins, &login{Host: h, target: remote.Target{Typed: d}})
 	}
 
-	// Record the hosts of the peer URLs as aliases, because a new host may not know its own DNS name.
+	// Record the host names in a member's peer URLs as aliases of its host, because a new host may not know its own DNS name.
 	for _, m := range f.Target {
 		hosts := etcdclient.Hosts(m.PeerURLs...)
 		add(cmp.Or(m.SSH, hosts[0]), hosts...)

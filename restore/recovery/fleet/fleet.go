@@ -139,7 +139,7 @@ func (f *Fleet) needsContent(v *recovery.View) bool {
 	return f.Thorough || v.NeedsContent()
 }
 
-// view combines the latest reports into a resolved view.
+// view combines the latest reports of all hosts into a [recovery.View] of the whole cluster.
 func (f *Fleet) view() *recovery.View {
 	v := &recovery.View{Unreachable: f.unreachable, Salvage: f.salvage, Witnesses: f.witnesses, Options: f.Options}
 	for _, c := range f.hosts {

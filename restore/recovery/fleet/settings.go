@@ -19,8 +19,8 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 
 	isAdmitted := func(h *recovery.Host) bool { return f.connection(h).isConfigured }
 	isUnidentified := len(f.Configured.Endpoints) == 0 && len(v.HostsOf(f.Configured, isAdmitted)) == 0
-	// Identify the cluster by its backup. The configuration may have been copied from a member, and have only a
-	// loopback endpoint.
+	// Identify the cluster by its backup. The configuration may not identify the cluster: if it was copied from a member,
+	// its only endpoint may be a loopback address.
 	if isUnidentified && f.ReadHere != nil {
 		f.Configured.Cluster = cmp.Or(f.ReadHere(ctx), new(recovery.Backup)).Cluster
 		f.ReadHere = nil
@@ -53,9 +53,9 @@ func (f *Fleet) withLogin(r remote.Request, c *hostConn) remote.Request {
 	return r
 }
 
-// withStores adds the keys and the selected stores to a request. indexes selects the stores and their order.
+// withStores adds the backup keys and the selected stores to a request. indexes selects the stores and their order.
 func (f *Fleet) withStores(r remote.Request, c *hostConn, indexes ...int) remote.Request {
-	// Reserve three times the size: a step may hold two copies of the db, and the db may have grown.
+	// Reserve three times the backup's size: a step may hold two copies of the db, and the db may have grown.
 	if h := &c.report; h.Backup != nil {
 		r.Spool = remote.Spool{Bytes: 3 * h.Backup.Size, Spare: f.spoolOf(h)}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// inspect fetches and verifies the backup and its changes, trying each store in turn. If all fail, the hosts choose a
-// backup again, and skip the copies whose snapshot is damaged.
+// inspect fetches and verifies the backup and the later changes from the change log, trying each store in turn. If all
+// stores fail, the hosts choose a backup again. They then skip each stored copy whose snapshot was found damaged.
 func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 	on := v.Readers()[0]
 	known := len(f.damaged)
@@ -33,7 +33,7 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 			return nil
 		}
 
-		// Retry without the changes, to find out whether the snapshot itself is damaged.
+		// Retry without the change log, to find out whether the snapshot itself is damaged.
 		if len(v.BackupArgs()) > 1 {
 			b.Content, err = f.readContent(ctx, on, store, b.ID)
 		}

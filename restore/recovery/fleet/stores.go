@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// storesOf returns the indexes of the stores that a host can read. The first store holds the host's backup, preferably
-// the copy that was verified.
+// storesOf returns the indexes of the stores that a host can read. The first store holds the backup that the host has
+// chosen. If several stores hold that backup, the store in which it was verified is preferred.
 func (f *Fleet) storesOf(h *recovery.Host) []int {
 	if h.Backup == nil || h.Backup.IsFile {
 		return f.allStores()
@@ -34,7 +34,8 @@ func (f *Fleet) allStores() (indexes []int) {
 	return indexes
 }
 
-// write runs a request against each store in turn until it succeeds. It begins with the store that holds the host's backup.
+// write runs a request against each store in turn until it succeeds. It begins with the store that holds the backup that
+// the host has chosen.
 func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) (_ string, all error) {
 	c := f.connection(on)
 	for _, store := range slices.Concat(f.storesOf(on), on.Backup.Failed) {

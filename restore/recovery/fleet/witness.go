@@ -36,7 +36,7 @@ func (f *Fleet) askWitnesses(ctx context.Context, v *recovery.View) {
 	}
 	f.witnesses = all
 
-	// Reread the stores if a last segment of the change log has arrived since they were read.
+	// The change log may have received a final segment after the backup was chosen. In that case, read the stores again.
 	if v.Backup != nil && all.Stored > v.Backup.Log.Revision && !all.Grows {
 		f.forgetBackup()
 	}

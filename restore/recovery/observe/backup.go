@@ -20,8 +20,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/hidden"
 )
 
-// Backup describes the backup that a restore from the stores would use, skipping q.Damaged. urls lists all stores, and
-// defines their indexes.
+// Backup describes the backup that a restore from the stores would use. It skips the backups in q.Damaged. urls lists all
+// stores, and the result identifies a store by its index in that list.
 func Backup(ctx context.Context, stores *source.Stores, urls []string, q recovery.Query) (*recovery.Backup, error) {
 	identify := func(s source.Store) recovery.Store {
 		return recovery.Store{Index: slices.Index(urls, s.URL), Place: source.Place(s.URL)}
@@ -71,7 +71,8 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	return found, nil
 }
 
-// withoutMiddle keeps only the first and the last of consecutive backups of the same lineage, so that the report stays small.
+// withoutMiddle shortens a list of backups, so that the report stays small. Where consecutive backups belong to the same
+// lineage, it keeps only the first and the last.
 func withoutMiddle(all []status.Backup) (kept []status.Backup) {
 	for i, b := range all {
 		isInner := i > 0 && i < len(all)-1

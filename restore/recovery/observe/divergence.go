@@ -54,8 +54,8 @@ func runningVoters(h *recovery.Host) (voters []dbfile.Member) {
 	return voters
 }
 
-// observeOnly observes the members at the given URLs. Their revisions must be compared quickly, because new writes hide
-// a difference. It therefore logs in beforehand, and skips members that are down.
+// observeOnly observes the members at the given URLs. Their revisions must be compared quickly, because new writes would
+// hide a difference between them. observeOnly therefore logs in beforehand, and skips members that are down.
 func observeOnly(ctx context.Context, config etcdclient.Config, urls []string, now func() time.Time) (*membership.Observation, error) {
 	config.CommandTimeout = answerTimeout
 	client := membership.Connect(config, now)

@@ -129,8 +129,8 @@ func clientOf(setup *etcdflags.Setup, apiServer *etcdservers.File) etcdclient.Co
 // clients is a list of etcd client configurations. They are tried in order until the server accepts one.
 type clients []etcdclient.Config
 
-// clientsOf returns the configured login, if any, followed by the host's own credentials. These are a fallback, because
-// the configured login may be out of date.
+// clientsOf returns the configured login, if any, followed by the host's own credentials. The host's credentials are a
+// fallback, because the configured login may be out of date.
 func clientsOf(own etcdclient.Config, login *etcdclient.Config) clients {
 	if login == nil {
 		return clients{own}

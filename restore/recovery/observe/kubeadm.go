@@ -87,7 +87,8 @@ func readKubeadmServers(ctx context.Context, db *dbfile.File, s *recovery.State)
 }
 
 // decryptKubeadm finds the host file that decrypts kubeadm's settings, and reads the settings. It checks both
-// kubeadm-config and kubelet-config, because each ConfigMap is encrypted only when it is next written.
+// kubeadm-config and kubelet-config, because only one of them may be encrypted: after encryption is enabled, a ConfigMap
+// stays unencrypted until it is next written.
 func decryptKubeadm(ctx context.Context, c *recovery.Content, db *dbfile.File, files map[string][]byte) error {
 	return db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		isKubeadm := string(r.Key) == kubeadmConfig

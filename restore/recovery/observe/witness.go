@@ -54,8 +54,9 @@ func (w *Watch) read(ctx context.Context) {
 		w.first = next
 		w.last = next
 	default:
-		// A capture can store one last segment after its cluster has stopped. Two new segments prove that the cluster
-		// is alive, even if the writer's clock is behind.
+		// One last segment of the change log can arrive after the cluster has stopped. A new segment therefore proves
+		// that the cluster is alive only if it is dated after the watch began. A second new segment proves it too, even
+		// if the writer's clock is behind.
 		w.hasGrown = next.Time.After(w.began) || w.last != w.first
 		w.last = next
 	}
