@@ -17,8 +17,9 @@ type RemovedHost struct {
 
 // CleanUp returns the command line that cleans up the host, or "" if no address identifies the host.
 //
-// The argument lists the names and addresses of the current members. The command line avoids these, because it would
-// otherwise remove a current member. It also avoids the host name, which may now resolve to a replacement host.
+// The argument lists the names and addresses of the current members. The command line never identifies the host by one of
+// these, because the command would then remove a current member. Nor does it use the host name, which may now resolve to
+// a replacement host.
 func (h RemovedHost) CleanUp(taken []string) string {
 	// An etcd that runs as a systemd unit counts as external, even if the host also runs an apiserver. The Kubernetes node
 	// is then not removed. etcdha member remove follows the same rule.

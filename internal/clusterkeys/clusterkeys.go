@@ -1,4 +1,5 @@
-// Package clusterkeys checks whether the host files in a backup contain the keys that are needed to build a new control plane.
+// Package clusterkeys checks whether the host files in a backup contain the private keys that are needed to build a new
+// control plane.
 package clusterkeys
 
 import (

@@ -84,8 +84,9 @@ const (
 	EtcdReserve = walGrowth + dbGrowth
 
 	// kubeletPercent is the percentage of [Disk.Size] that must stay free for kubelet. By default, kubelet evicts pods if
-	// less than 15 % of the image disk is available (imagefs.available; nodefs.available is 10 %). The value is one point
-	// higher, because kubelet's total includes the 5 % that ext4 reserves for root.
+	// less than 15 % of the image disk is available (imagefs.available; nodefs.available is 10 %). kubeletPercent is one
+	// point above 15, because kubelet measures against a larger total: unlike Disk.Size, its total includes the 5 % that
+	// ext4 reserves for root.
 	kubeletPercent = 16
 
 	// temporaryDivisor limits [Temporary] files to 1/temporaryDivisor of the free space. If only kubeletPercent is free, the files use

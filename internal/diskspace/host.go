@@ -61,8 +61,8 @@ func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
 	return disks
 }
 
-// searchCacheTTL is how long the result of the search for etcd's disks is cached. Without the cache, capturing the change log
-// would repeat the search every second.
+// searchCacheTTL is how long the result of the search for etcd's disks is cached. Without the cache, the process that
+// writes the change log would repeat the search every second.
 const searchCacheTTL = 10 * time.Second
 
 var search struct {

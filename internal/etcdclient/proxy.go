@@ -17,8 +17,9 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Like etcdctl, a client reaches members through the proxy in HTTPS_PROXY. That variable is often meant for the Internet only,
-// so the client connects directly if the proxy fails. The dialer of gRPC cannot do that.
+// Like etcdctl, a client reaches members through the proxy in HTTPS_PROXY. That variable is often meant for the Internet
+// only, so the client connects directly if the proxy fails. gRPC's own dialer has no such fallback, so this file provides
+// one.
 
 // proxyHeadStart is how long the client waits for the proxy before it also tries a direct connection. The direct
 // connection gets the other half of the default dial timeout.

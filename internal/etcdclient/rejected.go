@@ -2,11 +2,12 @@ package etcdclient
 
 import "slices"
 
-// rejections lists the failure reasons that mean that a certificate or a password was rejected, by either side.
+// rejections lists the failure reasons for a certificate or a password that the client or the server has rejected.
 var rejections = []string{wrongPassword, needsUser, needsCertificate, notAccepted, notForClients, notForHost, unknownCA}
 
 // IsRejected reports whether an error shows that authentication failed at all endpoints. The error may join the errors of
-// several requests. Other failures at loopback endpoints are ignored, because the local etcd may not be running yet.
+// several requests. A loopback endpoint that fails for another reason is ignored, because the local etcd may not be
+// running yet.
 func IsRejected(err error) (isRejected bool) {
 	for _, e := range endpointErrors(err) {
 		switch {

@@ -71,8 +71,8 @@ func Group(facts []Fact) []Cause {
 	return causes
 }
 
-// nameObstacles adds a note to the warning about an unfinished change or restart, for each member that is down and has a
-// warning of its own. etcdha may refuse to continue the work until those members are back.
+// nameObstacles extends the warning about an unfinished membership change or restart. It adds a note for each member that
+// a separate warning reports as down. etcdha may refuse to continue the work until those members are back.
 func nameObstacles(causes []Cause) {
 	for i := range causes {
 		work := &causes[i]
@@ -89,9 +89,9 @@ func nameObstacles(causes []Cause) {
 	}
 }
 
-// obstacleNote returns the advice of unfinished work about a member that is down.
+// obstacleNote returns a note about a member that is down. The note is shown under c, a warning about unfinished work.
 func (c *Cause) obstacleNote(member string) string {
-	// Only a member's own host records that a restart has stopped the member.
+	// If a restart has stopped a member, only that member's host has a record of it. Other hosts cannot be sure.
 	if c.Code == RestartUnfinished && len(c.Subjects) == 0 {
 		return "the restart may have stopped " + member + "; in that case, continuing brings it back"
 	}

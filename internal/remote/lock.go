@@ -27,8 +27,8 @@ type Holder struct {
 	Login    int    // the number of the connection in its [Session]
 }
 
-// String describes the holder for use in messages. The holder is unknown for a moment after it takes the lock, and again
-// before it releases the lock.
+// String describes the holder for use in messages. The lock file names no holder for a moment after the lock is taken,
+// and again just before it is released. h is zero in that case.
 func (h Holder) String() string {
 	if h.Since.IsZero() {
 		return "an etcdha that is just starting or ending"

@@ -46,8 +46,8 @@ func (d Destination) command(script string) *exec.Cmd {
 	args := []string{"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3"}
 	cmd := exec.Command("ssh", slices.Concat(args, d.arguments(), []string{"exec sh -c " + text.Quote(script)})...)
 
-	// ssh must end with this process, not with the terminal. Ignoring SIGHUP is not enough, because the client of a ControlMaster
-	// installs its own handler (mux.c).
+	// ssh must end with this process, not with the terminal, so it runs in its own session. Ignoring SIGHUP is not
+	// enough: an ssh that connects through a ControlMaster installs its own signal handler (mux.c in OpenSSH).
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	return d.caller.runAs(cmd)
 }
@@ -252,8 +252,8 @@ func start(cmd *exec.Cmd) (p *process, err error) {
 	return p, cmd.Start()
 }
 
-// readStatus reads the output of a login up to the status line. If the output ends without a status, it returns the last
-// line in printed.
+// readStatus reads the output of a login up to the status line. If the output ends without a status, the second result is
+// the last line of the output.
 func (p *process) readStatus() (status, printed string) {
 	for {
 		line, err := p.stdout.ReadString('\n')

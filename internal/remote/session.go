@@ -152,8 +152,8 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 		s.release(m)
 	}
 
-	// If this session holds the lock, use the connection that took it. That may be an earlier connection under another
-	// name.
+	// If this session holds the lock, use the connection that took it. That may be an earlier connection, which reached
+	// the same host under another name.
 	locked := s.acquire(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login })
 	if locked != nil || err != nil {
 		return locked, err

@@ -15,7 +15,7 @@ const (
 )
 
 // FreePorts reserves n unused TCP ports on loopback. No other call of FreePorts, in any process, returns the same ports
-// until release is called. A port is reserved by holding the UDP port with the same number.
+// until the caller calls the returned release function. A port is reserved by holding the UDP port with the same number.
 func FreePorts(n int) (ports []int, release func(), err error) {
 	var held []net.PacketConn
 	release = func() {

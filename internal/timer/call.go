@@ -32,8 +32,8 @@ func Start[T any](do func() (T, error)) *Call[T] {
 	return c
 }
 
-// Wait returns the result of the call. It returns [ErrAbandoned] if the late channel fires first, or if the context has
-// ended and the grace period has passed. The late channel may be nil. Several callers may wait for the same call
+// Wait returns the result of the call. It returns [ErrAbandoned] if the given timeout channel fires first, or if the
+// context has ended and the grace period has passed. The channel may be nil. Several callers may wait for the same call
 // independently.
 func (c *Call[T]) Wait(ctx context.Context, grace time.Duration, late <-chan time.Time) (T, error) {
 	select {

@@ -86,8 +86,8 @@ func filesAmong(open []string, root string) Files {
 	return f
 }
 
-// HasOpen reports whether the process f.PID has the named file open for writing. It compares the files behind the
-// descriptors, because a process can make its paths point anywhere.
+// HasOpen reports whether the process f.PID has the named file open for writing. It compares the open files themselves
+// and not their paths, because a process can make its paths point anywhere.
 func (f Files) HasOpen(name string) bool {
 	wanted, err := os.Stat(name)
 	descriptors, _ := filepath.Glob(filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(f.PID), "fd", "*")) // the pattern is valid

@@ -53,8 +53,8 @@ func (s *Setup) Directories() []string {
 	return slices.Compact(all)
 }
 
-// stateDirectories returns the data directory, the working directory, and the parent of the WAL directory. The parent
-// is needed because etcd replaces the WAL directory itself.
+// stateDirectories returns the data directory, the working directory, and the parent of the WAL directory. The parent is
+// needed because etcd replaces the whole WAL directory, not only the files in it.
 func (s *Setup) stateDirectories() []string {
 	wal, _ := s.WALDir()
 	return []string{path.Clean(s.DataDir()), path.Clean(s.workDir), path.Dir(path.Clean(wal))}

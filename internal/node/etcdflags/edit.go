@@ -106,7 +106,8 @@ func (s *Setup) withDropIn(name, value string) *Setup {
 }
 
 // takesDropIn reports whether new settings belong in a drop-in. They do if an OS package owns the unit. They also do if
-// the command line lacks even --name, because there may be no flag to insert them next to.
+// the command line lacks even --name. A new flag is inserted next to an existing flag, and such a command line may have
+// none.
 func (s *Setup) takesDropIn() bool {
 	return IsPackaged(s.Path) || s.showsCommandLine() && Map(s.command)["name"] == ""
 }
@@ -196,8 +197,8 @@ func candidates(text, anchor, old, name, value string) func(yield func(string) b
 			}
 		}
 
-		// Try replacing all occurrences of a repeated flag. The manifest of a node that joined with the guard enabled
-		// repeats flags.
+		// Try replacing all occurrences of a repeated flag. A manifest repeats flags if its node joined with the guard
+		// against starting without data; see [IsGuarded].
 		repeated := regexp.MustCompile(`--` + name + `=[^\s"']*`)
 		if name == anchor && len(repeated.FindAllString(text, 2)) > 1 && !yield(repeated.ReplaceAllLiteralString(text, "--"+name+"="+value)) {
 			return
@@ -236,8 +237,8 @@ func candidates(text, anchor, old, name, value string) func(yield func(string) b
 	}
 }
 
-// differsOnlyIn reports whether the named setting has the given value, and everything else is the same as in before. An
-// empty value means that the setting must be absent.
+// differsOnlyIn reports whether the named setting has the given value, and everything else is the same as in the earlier
+// setup. An empty value means that the setting must be absent.
 func (s *Setup) differsOnlyIn(name, value string, before *Setup) bool {
 	if s.Unknown != nil && before.Unknown == nil {
 		return false

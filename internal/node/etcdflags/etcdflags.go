@@ -100,8 +100,9 @@ func Complete(args []string) bool {
 	return named && !file
 }
 
-// Setting returns the effective value of a flag for an etcd with this command line. If the flag is absent, it returns
-// unset, the flag's default. It returns "" if the value may come from the environment or a configuration file.
+// Setting returns the effective value of a flag for an etcd with this command line. If the flag is absent, it returns the
+// last argument, which is the flag's default. It returns "" if the value may come from the environment or a configuration
+// file.
 func Setting(args []string, name, unset string) string {
 	value, set := Value(args, name)
 	_, file := Value(args, "config-file") // with this flag, etcd ignores all other flags and variables

@@ -23,8 +23,9 @@ func Bootstraps(args []string) (bootstraps, known bool) {
 	return state != existing, state != ""
 }
 
-// IsGuarded reports whether the named member refuses to start without data. A guarded member does not bootstrap a
-// cluster. Its --initial-cluster also lists no other member from which it could get its old id.
+// IsGuarded reports whether the named member refuses to start without data. That needs two things: the member must not
+// bootstrap a new cluster, and its --initial-cluster must list no other member. Otherwise, it could get its old id from
+// that other member.
 func IsGuarded(args []string, name string) bool {
 	bootstraps, known := Bootstraps(args)
 	isOther := func(member string) bool { return !strings.HasPrefix(member, name+"=") }

@@ -29,7 +29,8 @@ func ElectionTimeout(value string) time.Duration {
 }
 
 // Shared lists the flags that must be the same on all members, with the defaults of etcd 3.5 to 3.7 (see server/embed).
-// Except for the quota, the value in effect depends on which member is the leader or serves the client.
+// If the members differ, the value in effect depends on which member is the leader or serves the client. The exception is
+// [Quota], where the lowest value stops all writes.
 var Shared = []Flag{
 	{Quota, strconv.FormatInt(DefaultQuota, 10)},
 	{"heartbeat-interval", "100"},

@@ -19,8 +19,8 @@ var OfSystem = []string{
 
 // OfInstaller returns the files that an installer and its kube-apiserver need on a new host.
 //
-// An unreadable file that the settings refer to is listed in omitted. Failing instead would leave the backup
-// without the token and the CAs. If the omitted file holds a required key, a rehearsal reports the problem.
+// An unreadable file that the settings refer to is listed in omitted. It is not an error, because an error would leave
+// the backup without the token and the CAs. If the omitted file holds a required key, a rehearsal reports the problem.
 func OfInstaller(root string, i *installer.Installer) (files, omitted []string) {
 	return ofInstaller(root, i, &userPolicy{ownerOf: ownerOf})
 }

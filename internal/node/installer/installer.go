@@ -40,7 +40,8 @@ type Installer struct {
 	// Keep lists the files that a backup must contain for a restore on new hosts.
 	Keep []string
 
-	// CAKey is the entry of Keep that holds the key of etcd's CA. It is set only if hosts added by etcdha lack this key.
+	// CAKey is the entry of Keep that holds the key of etcd's CA. It is set only for an installer where the hosts that
+	// etcdha adds do not receive this key.
 	CAKey string
 
 	// KeepIfPresent lists optional files that the installer reads even though no setting refers to them.

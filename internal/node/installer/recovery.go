@@ -23,7 +23,7 @@ type Recovery struct {
 	PeerAddress []string
 
 	// Own lists further settings whose value must be an address of this host. Advertised lists address settings whose
-	// value is often a NAT address instead.
+	// value often is not an address of this host, because of NAT.
 	Own, Advertised []string
 
 	// Join and OfNode list top-level keys of the installer's configuration. The keys in Join select the server to join.

@@ -62,8 +62,8 @@ func CreateToken(kubeconfig string) []string {
 	return []string{program, "token", "create", "--kubeconfig=" + kubeconfig, "--ttl=1h", "--print-join-command"}
 }
 
-// Reset returns the "kubeadm reset" command for a host. The command skips the phase that would remove the etcd member
-// and delete data that was moved aside.
+// Reset returns the "kubeadm reset" command for a host. The command skips the phase remove-etcd-member. Besides removing
+// the member, that phase would delete data that was moved aside.
 func Reset(root fs.FS) []string {
 	command := []string{program, "reset", "--force", "--skip-phases=remove-etcd-member"}
 	if socket := cri.Socket(root); socket != "" {

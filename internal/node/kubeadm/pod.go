@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// namedIn returns the host paths of the files that the given flags of a pod refer to.
+// namedIn returns the host paths of the files that a pod names in the given flags.
 func namedIn(p *staticpod.Pod, flags []string) (names []string) {
 	for _, c := range p.Containers {
 		for i, word := range c.Args {

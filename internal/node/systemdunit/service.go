@@ -21,7 +21,8 @@ type Service struct {
 	searchPath hierarchy
 	settings   map[string][]setting // assignments by setting name, such as ExecStart
 
-	// unknown maps each specifier or variable that was left unexpanded to the reason why its value is known only at run time.
+	// unknown has an entry for each specifier or variable that was left unexpanded. The entry explains why the value is
+	// known only at run time.
 	unknown map[string]string
 }
 
