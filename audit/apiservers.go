@@ -27,7 +27,8 @@ func APIServers(ctx context.Context, kubeconfig string) ([]APIServer, error) {
 	}
 
 	for _, n := range o.controlPlane() {
-		// An apiserver whose node is unknown may already be the apiserver of this node.
+		// Add an entry for a node that has no listed apiserver. Add none if some listed apiserver has an unknown node,
+		// because that apiserver may be the one on this node.
 		if !o.hasServer(n.name) && !o.hasServer("") {
 			all = append(all, APIServer{Node: n.name, Address: o.advertisedAddress(n.name)})
 		}

@@ -108,7 +108,7 @@ func rankByCause(results []Result) {
 		}
 	}
 
-	// Raise each root cause to the severity of its consequences.
+	// Make each root cause at least as severe as the findings that it causes.
 	for f := range causes {
 		c := rootOf(causes[f])
 		f.Cause = c.ID
@@ -157,5 +157,7 @@ func (r *Result) cause() string {
 	if len(r.Findings) == 0 {
 		return ""
 	}
-	return r.Findings[0].Cause // findings without a cause are sorted first
+
+	// Findings without a cause are sorted first. If the first finding has a cause, all findings therefore have one.
+	return r.Findings[0].Cause
 }

@@ -171,15 +171,16 @@ func (o *observation) needsKubelets(r *Result) {
 	}
 }
 
-// usesOwnServer reports whether c is one of the [localClients] and uses the apiserver of its own node. The parameter "at"
-// is the host of the only apiserver that c can reach.
+// usesOwnServer reports whether c is one of the [localClients] and uses the apiserver on its own node. The caller has found
+// that c can reach only one apiserver, and passes the host of that apiserver in the parameter "at".
 func (c client) usesOwnServer(at string) bool {
 	return at == c.node && slices.Contains(localClients, c.name)
 }
 
 // onlyServer returns the host of the only apiserver that a client can reach, or "" if there may be several.
 func (o *observation) onlyServer(c client) string {
-	if o.endpoint != nil && c.server == o.endpoint.address { // the shared API address was resolved to IP addresses
+	// For the shared API address, use the IP addresses that the audit has already resolved.
+	if o.endpoint != nil && c.server == o.endpoint.address {
 		return o.endpointNode()
 	}
 	host, _, _ := net.SplitHostPort(c.server)

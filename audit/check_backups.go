@@ -118,7 +118,10 @@ func judgeRecent(o *observation, r *Result) {
 			r.fail(s.Hint, "%s cannot be read: %s", s.URL, s.Err)
 		}
 	}
-	if len(r.Findings) > 0 && o.newest(status.Failed) == nil { // a store that cannot be read may have backups
+
+	// No backup was found, but a store could not be read. That store may have backups, so do not report that there are
+	// none.
+	if len(r.Findings) > 0 && o.newest(status.Failed) == nil {
 		return
 	}
 
@@ -133,7 +136,8 @@ func judgeRecent(o *observation, r *Result) {
 	}
 
 	for _, reason := range status.JudgeJob(c, jobname.Snapshot, o.at) {
-		r.fail(remedy, "%s", reason.Text) // reason.Hint would apply only if a daemon is running
+		// Use this check's own remedy instead of reason.Hint, which assumes that a daemon is running.
+		r.fail(remedy, "%s", reason.Text)
 	}
 }
 

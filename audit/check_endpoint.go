@@ -71,8 +71,9 @@ func judgeEndpoint(o *observation, r *Result) {
 			"no apiserver is responding at %s (from %s): %v", e.address,
 			e.source, e.err).on(e.address)
 	case reachable < 2 || e.servers >= reachable:
-	// If all connections showed the same certificate, the number of apiservers behind the address is usually unknown. The
-	// exception is an address on a host that runs no apiserver, because that address must belong to a load balancer.
+	// All connections showed the same certificate. This usually does not tell how many apiservers are behind the shared
+	// address. It does tell if the address is on a host that runs no apiserver, because such an address must belong to a
+	// load balancer.
 	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""):
 		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
 			"IP, with a load balancer that has only one backend, or with a load balancer that terminates TLS", e.dialed, e.address)
@@ -94,15 +95,16 @@ func (o *observation) endpointNode() string { return o.endpointOf(o.serverAt) }
 // endpointHost returns the single known host that the shared API address points to, or "". The host need not run an apiserver.
 func (o *observation) endpointHost() string { return o.endpointOf(o.ownerOf) }
 
-// endpointOf returns the host that owns all IP addresses of the endpoint, according to hostAt. It returns "" if there
-// is no such host, or if an address is a virtual IP.
+// endpointOf returns the host that owns all IP addresses of the shared API address. The function hostAt looks up the owner
+// of one IP address. endpointOf returns "" if no single host owns them all, or if one of them is a virtual IP.
 func (o *observation) endpointOf(hostAt func(address string) string) string {
 	if o.endpoint == nil {
 		return ""
 	}
 
 	var found string
-	for i, address := range o.endpoint.addresses() { // a node may have both an IPv4 and an IPv6 address
+	// Several addresses can belong to the same node, for example an IPv4 and an IPv6 address.
+	for i, address := range o.endpoint.addresses() {
 		host := hostAt(address)
 		differs := i > 0 && host != found
 		if host == "" || differs || len(o.virtualIPs[address]) > 0 {
@@ -187,7 +189,9 @@ func judgeRedundant(o *observation, r *Result) {
 		r.fail("run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): "+
 			"docs/loadbalancer.md",
 			"%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
-	case len(addresses) > 1 || len(vipHosts) > 1: // clients try the next address, or the virtual IP moves
+	// The address is redundant. If a host fails, clients try the next IP address, or another host takes over the virtual
+	// IP.
+	case len(addresses) > 1 || len(vipHosts) > 1:
 	case net.ParseIP(addresses[0]) == nil:
 		r.needs("the address that %s resolves to on other hosts: on this host, the name is unknown or resolves to a local address",
 			addresses[0])

@@ -138,7 +138,8 @@ func judgeMembers(o *observation, r *Result) {
 	for _, f := range membership.Findings(o.etcd.WithCommands(o.commands())) {
 		switch {
 		case findingCheck(f.Code) != r.ID:
-		case f.Code == finding.QuorumNotSeen, f.Code == finding.ClientURLLoopback && f.ByChoice: // unreachable voters may be healthy
+		// This host cannot reach some voters. They may still be healthy, so the check cannot decide.
+		case f.Code == finding.QuorumNotSeen, f.Code == finding.ClientURLLoopback && f.ByChoice:
 			r.needs("a connection to every voter: %s", f.Text)
 		case f.Planned:
 			r.needs("the end of a planned change: %s", f.Text)
@@ -282,7 +283,9 @@ func judgeServers(o *observation, r *Result) {
 			Current: current, Members: members, Addresses: o.addressesOf(c.node), Secure: secure, Answers: o.loopbackMembers(c.node),
 		})
 
-		var unmatched []string // URLs in --etcd-servers that are left out of the chosen server list
+		// unmatched collects the URLs that the apiserver has in --etcd-servers, but that apiserver.Choose has left out of
+		// the correct server list.
+		var unmatched []string
 		for _, url := range current {
 			if slices.ContainsFunc(choice.LeftOut, func(l apiserver.LeftOut) bool { return l.What == url }) {
 				unmatched = append(unmatched, url)

@@ -21,10 +21,11 @@ func judgeCluster(o *observation, r *Result) {
 	}
 }
 
-// observeOtherMembers observes etcd again if Kubernetes knows of etcd Pods that the observed cluster does not list. It
-// keeps the observation with more members.
+// observeOtherMembers observes etcd a second time if Kubernetes has etcd Pods that are not members of the cluster that was
+// observed first. Of the two observations, it keeps the one with more members.
 //
-// This is needed if this host has bootstrapped a separate cluster, or if its apiserver lists only removed members.
+// The first observation can miss the real cluster in two cases: this host's etcd has bootstrapped a separate cluster, or
+// this host's apiserver lists only removed members.
 func (o *observation) observeOtherMembers(ctx context.Context, options Options) error {
 	var unknown []string
 	for _, c := range o.components {

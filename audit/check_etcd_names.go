@@ -50,8 +50,8 @@ func judgeCertificateNames(o *observation, r *Result) {
 	}
 }
 
-// judgeName checks that the certificate of p is valid for the given host. The parameter "user" names the client that
-// connects to this host. It is appended to the text of the finding, and may be empty.
+// judgeName checks that the certificate of port p is valid for the given host name or address. The parameter "user" says
+// which client connects to that name or address. judgeName appends it to the text of the finding. It may be empty.
 func (p port) judgeName(o *observation, r *Result, host, user string) {
 	names := "serverCertSANs"
 	file := "server"

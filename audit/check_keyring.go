@@ -57,7 +57,9 @@ func (o *observation) serversWithKeys(r *Result, errOf func(keyring) error) (ser
 
 	all := slices.Clone(o.servers)
 	for _, s := range o.unlisted {
-		if s.cert != nil { // the apiserver is running, but not ready
+		// This apiserver is missing from the Service, but has presented a certificate. It is therefore running, although
+		// not ready.
+		if s.cert != nil {
 			all = append(all, s)
 		}
 	}
@@ -87,12 +89,15 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 	fails := func(s server) string { return strings.Join(s.keys.unreadable, ", ") }
 	value := func(s server) string { return s.keys.encryption }
 	if slices.ContainsFunc(servers, server.hidesEncryption) {
-		value = fails // without hashes, only the decryption failures can be compared
+		// Older apiservers do not publish the hash of their encryption configuration. Compare the resource types that they
+		// fail to decrypt instead.
+		value = fails
 	}
 
 	usual, others := groupServers(servers, value)
 	if len(others) == 1 && len(others[0]) == len(usual) && fails(others[0][0]) == "" {
-		usual, others[0] = others[0], usual // in a tie, blame the group that fails to decrypt
+		// The two groups have the same size. Treat the group without decryption failures as the correct one.
+		usual, others[0] = others[0], usual
 	}
 
 	for _, own := range others {

@@ -41,8 +41,9 @@ func judgeKeys(o *observation, r *Result) {
 	}
 }
 
-// judgeKeptFiles checks that a backup outside of this host includes the key files of the control plane. The audit cannot
-// see copies of these files that are kept elsewhere, so the operator has to confirm that such copies exist.
+// judgeKeptFiles checks that the key files of the control plane are included in a backup that is stored outside this host.
+// The operator may instead keep copies of these files elsewhere. The audit cannot see such copies, so the operator has to
+// confirm that they exist.
 func judgeKeptFiles(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.hasKeys && !s.directory }) {
 		return

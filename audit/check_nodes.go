@@ -187,7 +187,8 @@ func judgeSkew(o *observation, r *Result) {
 	const remedy = "upgrade one minor version at a time: first all apiservers, then the other components, then the kubelets"
 	if newest.Minor-oldest.Minor > apiserverSkew {
 		r.fail(remedy, "the apiserver versions are too far apart: %s to %s", oldest, newest)
-		return // no version of the other components could suit all apiservers
+		// Skip the other components. None of their versions could be compatible with all of these apiservers.
+		return
 	}
 
 	for _, n := range o.nodes {
@@ -225,7 +226,8 @@ func (o *observation) serverVersions(r *Result) []string {
 		case parseVersion(s.version) != nil:
 			versions = append(versions, s.version)
 		case c != nil && parseVersion(c.version) != nil:
-		// If there are enough versions, one of them came from this apiserver's Pod, even though its node is unknown.
+		// This apiserver's version is unknown, and so may be its node. If there are already as many versions as apiservers,
+		// assume that one of them came from this apiserver's Pod. Otherwise, a version is missing.
 		case len(versions) < len(o.servers):
 			r.needs("the version of the apiserver at %s", s.label())
 		}

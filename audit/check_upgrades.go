@@ -119,7 +119,9 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		will := "will"
 		remedy := upgradeFirst
 		isStale := slices.Contains(o.inDatabase.stale, stored)
-		if !isStale { // the backup may be older than a planned change
+		// The backup does not list this entry as stale. The members may just have been changed on purpose since the backup
+		// was taken, so only warn.
+		if !isStale {
 			report = r.warn
 			will = "may"
 			remedy = "if the members have changed since that backup, take a new one: etcdha snapshot save\n" + remedy
@@ -128,7 +130,9 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		wasPromoted := isStale && slices.ContainsFunc(o.inDatabase.members, func(m snapshot.StoredMember) bool { return m.ID == stored.ID })
 		switch {
-		case i < 0 && wasPromoted: // the entry was stale because the member was promoted, not because it was removed
+		// The backup lists this entry as stale because the member had been promoted, not removed. There is nothing to
+		// report.
+		case i < 0 && wasPromoted:
 		case i < 0:
 			report(remedy,
 				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member "+
@@ -150,7 +154,8 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 
 		for _, arg := range m.Status.Flags {
 			name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-			value, _ := etcdflags.Value(m.Status.Flags, name) // meaningless for a flag that takes no value
+			// For a flag that takes no value, the variable value is meaningless.
+			value, _ := etcdflags.Value(m.Status.Flags, name)
 			if strings.HasPrefix(arg, "-") && u.refused.MatchString(name+"="+value) {
 				r.fail("replace the flag as the upgrade guide describes: "+u.guide()+"\nor remove it: "+o.commands().Restart(name+"="),
 					"%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
@@ -159,8 +164,8 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 	})
 }
 
-// v2KeysRemedy returns instructions for deleting the v2 keys. The restart with --snapshot-count=1 keeps members from
-// replaying the deletion after the upgrade.
+// v2KeysRemedy returns instructions for deleting the keys of etcd's v2 API. The instructions include a restart with
+// --snapshot-count=1. Without that restart, the members would replay the deletion from their raft logs after the upgrade.
 func (o *observation) v2KeysRemedy() string {
 	return "delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:\n" +
 		"ETCDCTL_API=2 etcdctl ls\n" +

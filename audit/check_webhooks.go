@@ -40,8 +40,9 @@ func judgeWebhooks(o *observation, r *Result) {
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.problem)
 		if !w.all {
-			// This webhook reviews only some resources, so Nodes and leases can still be updated. Limit the finding to
-			// the webhook's configuration, so that it is not taken for the cause of findings about hosts.
+			// This webhook reviews only some resources, so Nodes and leases can still be updated. A finding that names no
+			// hosts affects the whole control plane, and could be taken for the cause of findings about hosts. To prevent
+			// that, name the webhook's configuration object in place of a host.
 			f.on(w.config)
 		}
 	}
@@ -79,7 +80,8 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 		}
 	}
 
-	if len(o.webhooks) > 0 && !api.inPod { // the Pod's ServiceAccount has no write permission
+	// Skip the dry-run write if the audit runs in a Pod, because the Pod's ServiceAccount has no permission to write.
+	if len(o.webhooks) > 0 && !api.inPod {
 		if name, why := api.findFailingWebhook(ctx); name != "" {
 			i := slices.IndexFunc(o.webhooks, func(w webhook) bool { return w.name == name })
 			if i >= 0 && o.webhooks[i].problem == "" {

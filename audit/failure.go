@@ -47,7 +47,9 @@ func (f *failure) etcdCost() Cost {
 	}
 
 	state := f.etcd.Reported()
-	unseen := f.etcd.HasQuorum && state.Count().Tolerates() < 0 // unreachable members may be healthy
+	// unseen is true if the cluster has quorum, although this host reaches too few voters for one. The unreachable members
+	// may then be healthy.
+	unseen := f.etcd.HasQuorum && state.Count().Tolerates() < 0
 	left := slices.ContainsFunc(f.etcd.Listed(), func(m *membership.Member) bool { return !f.isLost(f.hostOf(m)) })
 
 	// Count the voters as if the lost members no longer responded.
@@ -272,7 +274,8 @@ func (f *failure) electedCost(part, name string) Cost {
 	l := f.lease(name)
 
 	switch {
-	case f.etcdStopped || allServersLost && !f.uncertain: // nobody can hold a lease
+	// Without etcd, or without any apiserver, no instance can hold the leader election lease.
+	case f.etcdStopped || allServersLost && !f.uncertain:
 		c.Effect = Stops
 	case l == nil || f.uncertain:
 	case l.holder == "" || f.at.Sub(l.renewed) > f.longestTakeover(l):

@@ -17,7 +17,8 @@ var (
 		"etcd-compaction", "election-enabled", "election-times", "election-margins", "encryption-at-rest", "settings-differ",
 	}
 
-	// restartEtcd lists the checks whose remedies change etcd's settings with a command from [observation.commands].
+	// restartEtcd lists the checks whose suggested fix is to restart etcd with different settings. The restart command
+	// comes from [observation.commands].
 	restartEtcd = []string{"etcd-space", "etcd-settings", "etcd-tls", "etcd-listen", "etcd-certificate-names", "upgrade-flags"}
 
 	// unmanagedOnly lists the checks that do not apply if an installer runs etcd, because etcdha then refuses the
@@ -57,8 +58,9 @@ func (o *observation) adapt(r *Result) {
 	}
 }
 
-// renewal returns instructions for renewing a certificate other than a CA. An installer that runs etcd renews all such
-// certificates. In that case, renewal returns the installer's instructions instead of the usual ones.
+// renewal returns instructions for renewing a certificate that is not a CA. Normally, it returns the text in the parameter
+// "usual". If a Kubernetes installer manages etcd, that installer renews all such certificates, so renewal returns the
+// instructions for that installer.
 func (o *observation) renewal(usual string) string {
 	if o.isManaged() {
 		return o.commands().Renewal()

@@ -30,9 +30,9 @@ type Options struct {
 
 	Stores []Store // the stores that hold the cluster's backups
 
-	// Expected has an entry for each of the daemon's snapshot, verify and rehearse jobs. The value is the point in time
-	// after which the job should have run at least once; see the Expected field of [status.Job]. For a job without an
-	// entry, the audit uses a fixed age limit.
+	// Expected holds a time for each of the daemon's snapshot, verify and rehearse jobs. According to its schedule, the job
+	// should have run at least once since that time; see the Expected field of [status.Job]. For a job without an entry,
+	// the audit uses a fixed age limit.
 	Expected map[jobname.Name]time.Time
 
 	Only []string          // ids of the checks to run; empty means all checks

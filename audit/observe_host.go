@@ -63,7 +63,8 @@ func (o *observation) hostInCluster() bool {
 // readProcesses records the components that run on this host, their kubeconfigs, and the virtual IPs that this host can
 // take over.
 func (o *observation) readProcesses(files *files, processes []process) {
-	// Assign to this host each apiserver whose address is local but is not listed by any node.
+	// An apiserver may have an address that no Node object lists. If that address belongs to this host, record that the
+	// apiserver runs here.
 	for i := range o.servers {
 		s := &o.servers[i]
 		address, _, _ := net.SplitHostPort(s.address)
@@ -80,7 +81,9 @@ func (o *observation) readProcesses(files *files, processes []process) {
 			o.addVirtual(host, files.virtualIPs(p)...)
 		}
 
-		if !inCluster && name != etcdName { // dropUnrelated later removes an etcd of another cluster
+		// If this host is outside the audited cluster, record only its etcd. If that etcd turns out to belong to another
+		// cluster, dropUnrelated removes it later.
+		if !inCluster && name != etcdName {
 			continue
 		}
 		if !isComponent(name) && name != kubeletName && name != proxyName {
@@ -96,7 +99,8 @@ func (o *observation) readProcesses(files *files, processes []process) {
 			o.addComponent(own)
 		}
 
-		// Skip a kubeconfig that was already read from a ConfigMap, because it is the same on all nodes.
+		// If this program's kubeconfig was already read from a ConfigMap, skip the local copy. A kubeconfig from a
+		// ConfigMap is the same on all nodes.
 		published := func(c client) bool { return c.name == name && c.node == "" }
 		if file := own.kubeconfig(); file != "" && !slices.ContainsFunc(o.clients, published) {
 			o.clients = append(o.clients, files.clients(name, p.root+file, file, host)...)

@@ -126,8 +126,8 @@ type reply struct {
 	body []byte
 }
 
-// loginGrace is how long fetch keeps waiting after a request has timed out. Only a kubeconfig's credential plugin can
-// hang for longer.
+// loginGrace is how long fetch keeps waiting for a request to return after the request's timeout has passed. A request that
+// takes even longer must be stuck in the kubeconfig's credential plugin.
 const loginGrace = time.Second
 
 // read reads an object or a page of a list.

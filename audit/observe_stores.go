@@ -123,7 +123,8 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	seen.inDatabase = newDatabase(backups, newest)
 	seen.lock, seen.lockErr = c.Locked(ctx, newest)
 	seen.lastSave = lastRun(ctx, c, own, jobname.Snapshot)
-	// etcdha recover records its dry runs under the cluster name alone, so do not filter them by owner.
+	// The records of "etcdha recover --dry-run" identify the cluster only by its name. Pass an empty Ownership, so that
+	// they are not filtered by the cluster that wrote them.
 	seen.lastDryRun = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried)
 	seen.pruner = pruner(seen.lastSave, lastRun(ctx, c, own, jobname.Prune))
 	seen.decryption = checkDecryption(ctx, c, newest, backups, seen.Backups)
