@@ -32,8 +32,9 @@ const (
 	exitInterrupted  = 130
 )
 
-// Keep the main thread idle. Linux delivers signals to that thread even while it hangs on a lost network share, and no
-// handler can run then. Only a LockOSThread call in init keeps other goroutines off the main thread.
+// Keep the main thread idle. Linux delivers signals to the main thread even while that thread hangs on a lost network
+// share, and the signal handler then cannot run. The only way to keep other goroutines off the main thread is to call
+// LockOSThread in an init function.
 func init() { runtime.LockOSThread() }
 
 func main() {
@@ -52,7 +53,8 @@ func run() int {
 		ending = append(ending, syscall.SIGHUP)
 	}
 
-	// Do not defer stop. A closed terminal sends a second signal, which would then kill the process.
+	// Do not call stop with defer. When a terminal is closed, the process receives a second signal. After stop, that signal
+	// would kill the process.
 	ctx, stop := signal.NotifyContext(context.Background(), ending...)
 	go func() {
 		<-ctx.Done()

@@ -99,7 +99,8 @@ func splitArgs(app *cli.App, args []string) (arguments, error) {
 		a.rest = append(a.rest, arg)
 	}
 
-	// Set HelpName on a copy, because urfave/cli would add the prefix a second time.
+	// Copy the command before setting its HelpName. If the original were changed, urfave/cli would prepend the names of the
+	// parent commands a second time.
 	current = new(*current)
 	a.known = flags
 	a.command = current
@@ -135,8 +136,9 @@ func missingValue(command, flag string) error {
 func (a arguments) checkFlags() error {
 	names := slices.Sorted(maps.Keys(a.given))
 
-	// First report any flag that neither the command nor its subcommands know. Such a flag may have kept the name of a
-	// subcommand from being recognized, and the other flags may belong to that subcommand.
+	// First report any flag that neither the command nor its subcommands know. Because of an unknown flag, the parser may
+	// have missed the name of a subcommand. The remaining flags could then look wrong only because they belong to that
+	// subcommand.
 	for _, name := range names {
 		if _, ok := a.known[name]; !ok {
 			return cmdline.UnknownFlag(a.command, name)

@@ -78,8 +78,9 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	}
 
 	last := len(args) - 1
-	// For shell completion, pass only the command path. After an argument, or as a flag's value, the completion flag
-	// would not keep urfave/cli from running the command.
+	// For shell completion, pass only the names of the command and its subcommands, followed by the completion flag. If
+	// that flag followed a positional argument, or stood in the place of a flag's value, urfave/cli would run the command
+	// instead of completing it.
 	if args[last] == completionFlag {
 		line, err := splitArgs(app, args[1:last])
 		if err != nil {

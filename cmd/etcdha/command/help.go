@@ -150,7 +150,10 @@ func flagRow(f cli.Flag, topic string) helpRow {
 			names += ", -" + alias
 		}
 	}
-	if cmdline.TakesValue(f) { // urfave/cli also prints a placeholder for a switch with an optional value
+
+	// Show the placeholder only if the flag consumes the next argument. urfave/cli would also show one for a switch whose
+	// value is optional.
+	if cmdline.TakesValue(f) {
 		names += " " + placeholder
 	}
 

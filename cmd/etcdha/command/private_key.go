@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// No flag takes a private key as its value. Such a value is refused before any command runs, because errors and logs
-// would print it as a file name.
+// Flags take the name of a key file, never the private key itself. A private key in a flag's value is refused before any
+// command runs. Otherwise, errors and logs would treat the key as a file name, and print it.
 
 const privateKeyHint = "put the key in a file that only you can read, and pass the file name instead"
 

@@ -228,8 +228,9 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	}
 
 	if kubeconfig := site.kubeconfig.Find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
-		// An agent in a pod needs the kubeconfig mounted as a volume, even if it is the default one. An agent in a
-		// systemd unit finds the default kubeconfig without a flag.
+		// Name the kubeconfig explicitly if the user gave one, or if the agent runs in a pod. A pod needs the file mounted
+		// as a volume, even if it is the default kubeconfig. An agent that runs under systemd finds the default kubeconfig
+		// by itself.
 		a.Kubeconfig, err = filepath.Abs(kubeconfig)
 		if err != nil {
 			return nil, err
@@ -240,7 +241,8 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 		a.Timeout = site.timeout
 	}
 	if c.IsSet("interval") {
-		a.Args = append(a.Args, "--period="+o.follow.period.String()) // older images do not accept --interval
+		// Pass the flag under the name --period, because older etcdha container images do not accept --interval.
+		a.Args = append(a.Args, "--period="+o.follow.period.String())
 	}
 	if c.IsSet("settle") {
 		a.Args = append(a.Args, "--settle="+o.follow.settle.String())

@@ -15,9 +15,9 @@ import (
 // kubeadmReporter prints or logs a message about kubeadm's configuration. hint is empty unless an operator has to act.
 type kubeadmReporter func(what, hint string)
 
-// updateKubeadm writes the server list to kubeadm's configuration in the cluster, from which kubeadm upgrade
-// regenerates the manifest. If the configuration specifies a stacked etcd, or the list works only on this host,
-// updateKubeadm only prints advice.
+// updateKubeadm writes the list of etcd servers to kubeadm's configuration in the cluster. "kubeadm upgrade" regenerates
+// the apiserver's manifest from that configuration. In two cases, updateKubeadm only prints advice: if the configuration
+// specifies a stacked etcd, or if the list works only on this host.
 func (o *siteOptions) updateKubeadm(ctx context.Context, f *etcdservers.File, servers []string, report kubeadmReporter) error {
 	if i := etcdflags.OfHost("/").Installer; i != nil {
 		report("the next run of "+i.Name+" may restore the old list of etcd servers", i.Members)
@@ -80,6 +80,7 @@ func (o *siteOptions) fallbackClient(f *etcdservers.File, err error) *apiserver.
 		return nil
 	}
 
-	own, _ := apiserver.OpenOwnKube(o.kubeconfig.Find(), apiserver.OwnAddress(f)) // the caller has already loaded this kubeconfig
+	// The error is ignored, because the caller has already loaded the same kubeconfig successfully.
+	own, _ := apiserver.OpenOwnKube(o.kubeconfig.Find(), apiserver.OwnAddress(f))
 	return own
 }

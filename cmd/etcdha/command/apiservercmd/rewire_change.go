@@ -179,11 +179,11 @@ func (r *rewiring) preview(ctx context.Context, site *apiserver.Site) error {
 	return r.printWouldChange()
 }
 
-// report records the apiserver's server list in etcd, where "member remove" may be waiting for it. It also updates
-// kubeadm's configuration.
+// report records the apiserver's server list in etcd. A running "member remove" command may be waiting for that record.
+// report also updates kubeadm's configuration.
 //
-// A failure to record the list is normally a warning. It is an error if the list is unchanged and a removal is waiting,
-// because recording the list was then the only purpose of the command.
+// A failure to record the list is normally only a warning. It is an error if the list has not changed and "member remove"
+// is waiting. In that case, the user ran this command only to record the list.
 func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) error {
 	if r.File.Form == etcdservers.KubeadmConfig {
 		return nil

@@ -44,8 +44,8 @@ func (o *auditSources) flags() []cli.Flag {
 func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit.Options, done func(), err error) {
 	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: cmdline.Now, Log: c.Log}
 
-	// Use the daemon's schedules only if the backups belong to the running cluster. [daemoncmd.StartVerdict] has the same
-	// condition.
+	// Take the expected job times from the daemon's configuration only if the audited backups belong to the running
+	// cluster. [daemoncmd.StartVerdict] tests the same condition.
 	if s := o.store.Settings; s.Live != nil && s.Cluster == s.Live {
 		options.Expected = cronjobs.Expected(*s.Live, cmdline.Now())
 	}

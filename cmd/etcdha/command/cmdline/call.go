@@ -45,11 +45,14 @@ func SetMetadata(app *cli.App, key string, value any) {
 	app.Metadata[key] = value
 }
 
-// Configured describes which flags a suggested next command needs, given the configuration file.
+// Configured records what the configuration file provides. It determines which flags etcdha must add when it suggests a
+// next command to the user.
 type Configured struct {
-	Store, Identity bool // the configuration provides the store, or the private key
+	// Store is true if the configuration file provides the store. Identity is true if it provides the private key.
+	Store, Identity bool
 
-	// Endpoints must be passed to the next command, which may not accept the flags that selected this cluster.
+	// Endpoints are set if --store or --cluster selected one of several configured clusters. A suggested next command may
+	// not accept those flags, so it is given the cluster's endpoints instead.
 	Endpoints []string
 }
 

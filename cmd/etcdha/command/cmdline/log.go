@@ -80,8 +80,9 @@ func NewLog(c *cli.Context) *slog.Logger {
 // services lists the commands that run until they are stopped. Their only output is their log.
 var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
 
-// logsPlain reports whether to log plain sentences instead of key=value lines. That is the default on a terminal. The
-// member commands also use it in a file, because their log is mixed with their plans and steps.
+// logsPlain reports whether to log plain sentences instead of key=value lines. Plain sentences are the default on a
+// terminal. The "member" commands log plain sentences even if stderr is redirected to a file, because their log lines are
+// mixed with the plans and steps that they print.
 func logsPlain(c *cli.Context) bool {
 	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
 	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")

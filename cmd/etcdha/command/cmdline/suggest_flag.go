@@ -50,7 +50,9 @@ func Dashed(name string) string {
 // first rule that matches.
 func suggestFlags(flags []cli.Flag, typed string) (found []string) {
 	word := strings.ReplaceAll(strings.ToLower(typed), "_", "-")
-	within := func(typos int) func(string) bool { // edit distance; two swapped letters count as two
+	// within matches names that differ from the typed word by at most the given number of typos. Two swapped letters count
+	// as two typos.
+	within := func(typos int) func(string) bool {
 		return func(name string) bool {
 			return smetrics.WagnerFischer(word, name, 1, 1, 1) <= min(typos, (len(word)-1)/2)
 		}

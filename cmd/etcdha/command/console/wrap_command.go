@@ -65,7 +65,8 @@ func endsCommand(command, word, rest string) bool {
 	case strings.HasSuffix(word, ";"):
 		return !startsCommand(rest)
 	case strings.HasSuffix(word, ":"):
-		return !strings.Contains(command, "chown ") // chown USER: FILE
+		// A colon ends the command, except in "chown USER: FILE".
+		return !strings.Contains(command, "chown ")
 	case strings.HasSuffix(word, ","), sentenceEnd.MatchString(word):
 		return !strings.HasPrefix(next, "-")
 	}

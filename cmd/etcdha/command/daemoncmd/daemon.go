@@ -110,8 +110,8 @@ var defaultElection = daemon.Election{
 	Retry: election.DefaultRetryPeriod,
 }
 
-// NewService returns a daemon for use inside another command. It takes no election lock, and logs only warnings. single
-// selects one job to run, and may be nil.
+// NewService returns a daemon that runs inside another command. This daemon takes no part in the election among the
+// daemons, and logs only warnings. The parameter "single" selects one job to run, and may be nil.
 func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Service, error) {
 	options, err := (&serviceOptions{config: file, election: defaultElection}).complete(c)
 	if err != nil {
@@ -129,7 +129,9 @@ func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Servi
 
 		endpoints.Fit(f, file == option.DefaultConfig)
 		for i := 0; single != nil && i < len(f.Clusters); i++ {
-			f.Clusters[i].Capture = nil // avoid the warning that a single run captures no changes
+			// A single run of a job cannot write a change log. Turn the change log off, so that the daemon does not warn
+			// about this.
+			f.Clusters[i].Capture = nil
 		}
 		return f, nil
 	}

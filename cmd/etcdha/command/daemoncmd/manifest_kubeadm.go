@@ -42,8 +42,9 @@ func (o *kubeadmOptions) flags() []cli.Flag {
 		o.keep.Flags(),
 	)
 
-	// Omit the flags that cannot work here. A signing key must not go into a ConfigMap. --keep-moments needs captured
-	// changes, and --keep-lineages needs re-verified backups; these CronJobs provide neither.
+	// Omit the flags that cannot work with these CronJobs. --sign-key would put a signing key into a ConfigMap.
+	// --keep-moments needs a change log, and --keep-lineages needs backups that were verified again after they were saved.
+	// The CronJobs neither write a change log nor verify old backups.
 	unusable := []string{"sign-key", "keep-moments", "keep-lineages"}
 	flags = slices.DeleteFunc(flags, func(f cli.Flag) bool { return slices.Contains(unusable, f.Names()[0]) })
 
@@ -245,7 +246,8 @@ func (d *draft) read() (*config.File, []byte, error) {
 		return file, d.text, err
 	}
 
-	// Use the last error. An invalid retention rule also causes a less useful error in the prune job above it.
+	// Report the last of the errors. An invalid retention rule causes two errors. The first is about the prune job, which
+	// comes earlier in the generated file, and is less useful.
 	last := all[len(all)-1]
 	from := d.origins[last.Line-1]
 	_, problem, _ := strings.Cut(last.What, ": ") // strip the YAML key

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// lineageJSON is the space that an earlier lineage takes in a store.
+// lineageJSON describes the space that an earlier series of backups (lineage) takes in a store. Each restore starts a new
+// series.
 type lineageJSON struct {
 	Store   string    `json:"store"`
 	Lineage string    `json:"lineage"`
@@ -31,7 +32,8 @@ func earlierLineages(c status.Cluster) []lineageJSON {
 	return all
 }
 
-// printLineages prints one line with the total size of the earlier lineages in all stores. The JSON output has the details.
+// printLineages prints one line with the total size of the earlier series of backups (lineages) in all stores. Each restore
+// starts a new series. The JSON output has the details.
 func printLineages(w io.Writer, earlier []lineageJSON) {
 	if len(earlier) == 0 {
 		return

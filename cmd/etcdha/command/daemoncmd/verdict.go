@@ -24,9 +24,9 @@ func (v *Verdict) String() string {
 	return fmt.Sprintf("Verdict of etcdha status: %s: %s", v.Level, text.Line(v.Headline))
 }
 
-// StartVerdict starts computing the verdict of etcdha status in the background. The returned function waits for the
-// verdict until the given time limit has passed. That function returns nil unless the command uses both the members and
-// the stores of one configured cluster.
+// StartVerdict starts computing, in the background, the verdict that "etcdha status" would give. It returns a function that
+// waits for this verdict, at most until the time limit has passed. A verdict is computed only if the command's members and
+// stores both belong to the same configured cluster. Otherwise, the returned function returns nil.
 func StartVerdict(ctx context.Context, c *cmdline.Call, s option.Settings, limit time.Duration) (wait func() *Verdict) {
 	if s.Live == nil || s.Cluster != s.Live {
 		return func() *Verdict { return nil }

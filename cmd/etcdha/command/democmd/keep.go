@@ -44,8 +44,9 @@ clusters:
     health: {schedule: "@every 10s"}
 `
 
-// variables is the shell snippet that points etcdha at the demo. It first unsets all ETCDHA_ and ETCDCTL_ variables,
-// because they could point to a real cluster. It also unsets DEMO, because zsh refuses an unset command without any name.
+// variables is the shell snippet that makes etcdha use the demo cluster. The snippet first unsets all ETCDHA_ and ETCDCTL_
+// variables, because they could point to a real cluster. If no such variable exists, "unset" would get no argument, which
+// is an error in zsh. The snippet therefore always unsets DEMO as well.
 const variables = `
   unset DEMO $(env | cut -d= -f1 | sed -nE '/^ETCD(HA|CTL)_/p')
   export DEMO=%s
@@ -91,7 +92,9 @@ func (d *demo) writeConfig(pagePort int) error {
 	if err != nil {
 		return err
 	}
-	dir, err := filepath.Abs(d.live.Dir) // cronjob manifest would resolve relative paths inside the pod
+
+	// Write absolute paths, because "etcdha cronjob manifest" would treat a relative path as a path inside the pod.
+	dir, err := filepath.Abs(d.live.Dir)
 	if err != nil {
 		return err
 	}

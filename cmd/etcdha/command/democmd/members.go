@@ -40,7 +40,9 @@ func (d *demo) change(ctx context.Context, goal membership.Goal) (*membership.Ob
 
 	e := membership.Executor{
 		Client: etcd, Endpoints: config.Endpoints, Who: cmdline.Operator(), Now: cmdline.Now, OnStep: d.onStep,
-		PromotesOnOldEtcd: true, // the demo's etcd is never upgraded, so the upgrade bug cannot occur
+		// Some etcd 3.5 versions can forget a promotion when they are upgraded to 3.6. The demo never upgrades its etcd, so
+		// it can promote learners on any version.
+		PromotesOnOldEtcd: true,
 	}
 	return e.Run(ctx, goal)
 }

@@ -100,8 +100,8 @@ data is moved aside, not deleted.`,
 	}
 }
 
-// clearEvents restarts the etcd for Events with an empty db. It restores an empty db instead of just removing the data,
-// because etcd does not bootstrap a cluster with --initial-cluster-state=existing.
+// clearEvents empties and restarts the separate etcd that stores Kubernetes Events. It restores an empty db instead of just
+// removing the data. Without any data, an etcd that has --initial-cluster-state=existing would not bootstrap a cluster.
 func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err error) {
 	setup := etcdflags.OfEvents("/")
 	program := host.Events()

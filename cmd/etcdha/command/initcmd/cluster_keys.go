@@ -59,7 +59,8 @@ func missingKeys(c config.Cluster) string {
 
 // keptFiles returns the files of this host that a backup of cluster c would include if it were taken now.
 func keptFiles(c config.Cluster) *snapshot.Files {
-	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the test backup reports a read error
+	// A read error is ignored here, because the test backup that init takes reports the same error.
+	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles()
 	return cmp.Or(files, new(snapshot.Files))
 }
 
@@ -113,13 +114,14 @@ func apiServersOf(ctx context.Context, c config.Cluster) (all []string) {
 	return all
 }
 
-// withKeys returns only the control-plane nodes among the given hosts, if the configuration backs up control-plane files.
-// Otherwise, it returns all hosts. The parameter "own" is this host's peer address.
+// withKeys filters the given hosts. If the configuration includes control-plane files in the backups, withKeys keeps only
+// the hosts that are control-plane nodes. Otherwise, it keeps all hosts. The parameter "own" is the peer address of this
+// host's etcd member.
 func withKeys(ctx context.Context, c config.Cluster, own string, hosts []string) []string {
 	nodes := apiServersOf(ctx, c)
 	isNode := func(name string) bool { return host.IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), nodes) }
-	// If this host's peer address matches no apiserver, the members may use a separate network, and the addresses
-	// cannot be compared.
+	// If this host's peer address is not the address of any apiserver, etcd may use a separate network. Comparing addresses
+	// then cannot identify the control-plane nodes, so keep all hosts.
 	if len(c.WithFiles) == 0 || !isNode(own) {
 		return hosts
 	}

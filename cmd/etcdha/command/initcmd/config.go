@@ -53,8 +53,10 @@ type settings struct {
 
 	contents map[string]string // contents of the secret files, by path
 
-	hadKeys bool  // the cluster has encrypted backups
-	kept    *kept // nil unless a backup contains an etcdha installation
+	hadKeys bool // the cluster has encrypted backups
+
+	// kept is the daemon's configuration and secrets as found in a backup, or nil if no backup contains them.
+	kept *kept
 }
 
 const secretsDir = installation.SecretsDir
@@ -155,7 +157,7 @@ func (s *setup) askStore(ctx context.Context, _ *settings) error {
 
 // askAlerts prompts for the webhook URL and the ping URL, unless a flag or a backup provides them.
 func (s *setup) askAlerts(ctx context.Context, set *settings) error {
-	// With --webhook, the command must run without prompts.
+	// Do not prompt if --webhook is given, because init must then be able to run unattended.
 	mayAsk := s.webhook == "" && set.kept == nil && console.CanAsk()
 	for _, q := range []struct {
 		url, file      *string

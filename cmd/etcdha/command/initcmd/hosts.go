@@ -130,7 +130,8 @@ func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bu
 	return err
 }
 
-// printInstallation implements [provision.PackStep].
+// printInstallation prints the daemon's configuration and secrets, so that they can be copied to another host. It
+// implements [provision.PackStep].
 func (s *setup) printInstallation(ctx context.Context) error {
 	f, err := option.ReadConfig(s.config)
 	if err != nil {
@@ -147,8 +148,8 @@ func (s *setup) printInstallation(ctx context.Context) error {
 
 // printUnfinished prints the work that other commands have left unfinished on this host and in the configured clusters.
 func (s *setup) printUnfinished(ctx context.Context, f *config.File) {
-	// In the join step, this host is locked by the init command that is setting it up from another host. That lock is
-	// therefore not a sign of unfinished work.
+	// If init on another host is setting up this host (stepJoin), that init holds this host's lock. The lock is then not a
+	// sign of unfinished work.
 	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now()))
 	for _, c := range f.Clusters {
 		askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*struct{}, error) {

@@ -48,7 +48,7 @@ const (
 const (
 	stepProof = hostservice.ProofStep // test the configuration in the service's sandbox
 	stepJoin  = provision.JoinStep    // install the service on another host
-	stepPack  = provision.PackStep    // print the installation for the hosts of new members
+	stepPack  = provision.PackStep    // print the daemon's configuration and secrets, for the hosts of new members
 )
 
 // Command returns etcdha init.
@@ -187,7 +187,8 @@ func (s *setup) run(ctx context.Context) error {
 
 // keepConfig refuses flags that the existing configuration would silently ignore.
 func (s *setup) keepConfig() error {
-	// ReadConfig also works if the configuration uses variables that only the service has.
+	// The configuration may refer to environment variables that are set only for the etcdha service. ReadConfig can read
+	// the file without them.
 	f, err := option.ReadConfig(s.config)
 	if err != nil {
 		return err
@@ -257,7 +258,9 @@ func (s *setup) finish(ctx context.Context) error {
 	if len(s.namedHosts()) > 0 {
 		err = s.setUpHosts(ctx, f)
 	}
-	if !isReused { // if an earlier init tested the configuration, that init has printed the reminders
+
+	// If the configuration test was skipped, the earlier run of init that did the test has already printed the reminders.
+	if !isReused {
 		s.printReminders(f)
 	}
 	if err != nil {

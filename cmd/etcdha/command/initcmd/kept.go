@@ -27,8 +27,8 @@ type kept struct {
 const unusableHint = "if a newer version of etcdha took the backup, run init with that version; " +
 	"otherwise write the configuration yourself: docs/daemon.md"
 
-// findKept returns the installation that is saved in the backups. It returns nil if none was saved, or if the encryption
-// keys have been replaced since it was saved.
+// findKept returns the daemon's configuration and secrets that are saved in the backups. It returns nil if no backup
+// contains them, or if the encryption keys have been replaced since they were saved.
 func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kept, error) {
 	found, err := installation.Find(backups, key)
 	switch {
@@ -47,8 +47,9 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 // isSigned reports whether only signed backups are used.
 func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
 
-// restoreConfig writes the files of the etcdha installation that was found in a backup. The etcd connection and the
-// credentials come from forHost instead, which is a configuration generated for this host.
+// restoreConfig writes the daemon's configuration and secrets that were found in a backup. It does not take the etcd
+// connection settings and the credentials from the backup. It takes those from forHost, which is a configuration that was
+// generated for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
 	k := set.kept
 	local := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
@@ -88,8 +89,8 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 	return nil
 }
 
-// printKept lists the stores, files and recipients of a restored installation. The user must review them, because an
-// unsigned backup may have been written by anyone.
+// printKept lists the stores, the files to back up and the encryption recipients in a configuration that was restored from
+// a backup. The user must review them, because anyone could have written an unsigned backup.
 func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	k := set.kept
 	c := f.Clusters[0]
@@ -122,7 +123,8 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	}
 }
 
-// printNotKept lists the settings that must be added by hand because no backup contains the installation.
+// printNotKept lists the settings that the user must add by hand. It is for the case that no backup contains a copy of the
+// daemon's configuration and secrets.
 func (s *setup) printNotKept(set *settings) {
 	missing := []string{"further stores and recipients", "changed schedules"}
 	if set.Ping == "" {

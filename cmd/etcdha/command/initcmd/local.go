@@ -29,7 +29,8 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 		return
 	}
 
-	if set.Etcd.User == "" { // etcd cannot check a password without quorum
+	// Use a loopback URL only if the connection needs no user name, because etcd cannot check a password without quorum.
+	if set.Etcd.User == "" {
 		set.Local = s.loopbackOf(ctx, set.Etcd, cluster.ID, cluster.Members[i])
 	}
 

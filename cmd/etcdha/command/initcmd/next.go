@@ -21,7 +21,9 @@ func needsGuard() bool { return host.NeedsGuard(etcdflags.OfHost("/")) }
 
 func (s *setup) warnOfGuard() {
 	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"
-	if s.step == stepJoin { // the advice at the end of init covers only the host on which the user ran init
+	// init ends with advice on this problem, but only for the host on which the user ran init. If this host is being set up
+	// from another host, the warning itself must therefore name the fix.
+	if s.step == stepJoin {
 		detail += "; to prevent that, run there: " + guardMember
 	}
 	console.PrintWarning(s.out, "guard", detail)
@@ -56,7 +58,9 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 		s.printStart(nil, hostservice.IsUp(ctx), isUnguarded)
 	default:
 		others := otherHosts(ctx, f)
-		if len(others) == 0 { // the member list of an external etcd does not reveal the control-plane nodes
+		// No other hosts were found. There may still be some: if etcd is external, its member list does not show the
+		// control-plane nodes.
+		if len(others) == 0 {
 			console.Printf(s.out, "\nIf there are more control-plane nodes, list them in: %s\n", hostservice.JoinCommand)
 		}
 		s.printStart(others, hostservice.IsUp(ctx), isUnguarded)
@@ -83,7 +87,8 @@ func (s *setup) printStart(others []string, isRunningLocally, isUnguarded bool) 
 	console.PrintThen(s.out, purpose+":", "etcdha init --hosts "+text.Quote(hosts))
 }
 
-// printLastSteps prints the steps after init --hosts. They include member guard, which needs etcdha installed on every node.
+// printLastSteps prints what the user should do after "init --hosts". The steps include "etcdha member guard". That command
+// comes only now, because it needs etcdha to be installed on every node.
 func (s *setup) printLastSteps(isUnguarded bool) {
 	if isUnguarded {
 		console.Printf(s.out, "\nTo guard etcd against an empty disk, run on each node in turn:\n      %s\n", guardMember)

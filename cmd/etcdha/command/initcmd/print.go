@@ -114,7 +114,8 @@ func permissionsFor(s s3.Settings) []statement {
 	bucket := arn + ":s3:::" + s.Bucket
 	keys := path.Join(s.Prefix, "*")
 	all := []statement{
-		// ListBucket has no prefix condition, so that S3 answers 404 for a missing object.
+		// Allow ListBucket on the whole bucket, without restricting it to a prefix. Otherwise, S3 would not answer a
+		// request for a missing object with 404.
 		allow(bucket,
 			"s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketObjectLockConfiguration", "s3:ListBucketMultipartUploads"),
 		allow(bucket+"/"+keys,
@@ -128,7 +129,8 @@ func permissionsFor(s s3.Settings) []statement {
 		lock.Condition = map[string]map[string]string{"NumericLessThanEquals": {remainingDays: days}}
 		all = append(all, lock)
 
-		// MinIO does not set this condition key for uploads, so the limit above would deny every upload.
+		// MinIO does not set the condition key remainingDays for uploads, so the statement above would not allow any
+		// upload. Add a statement for requests without that key.
 		if !isAmazon(s) {
 			lock.Condition = map[string]map[string]string{"Null": {remainingDays: "true"}}
 			all = append(all, lock)

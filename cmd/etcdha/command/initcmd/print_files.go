@@ -32,7 +32,8 @@ func keptFilesValue(f *config.File) (string, error) {
 
 	var items []string
 	for _, name := range names {
-		if target, err := filepath.EvalSymlinks(name); err == nil { // a systemd unit can name files that do not exist
+		// Skip a file that cannot be resolved, because a systemd unit can name files that do not exist.
+		if target, err := filepath.EvalSymlinks(name); err == nil {
 			items = append(items, fmt.Sprintf("- %q\n", name), fmt.Sprintf("- %q\n", target))
 		}
 	}

@@ -21,7 +21,8 @@ type proof struct {
 }
 
 func (p proof) run(ctx context.Context) error {
-	// A user is waiting for this rehearsal, so it may use as much disk space as a routine job.
+	// The test includes a rehearsal, which is a trial restore. A user is waiting for it, so give it the normal priority for
+	// disk space.
 	ctx = diskspace.With(ctx, diskspace.Routine)
 	service, err := daemoncmd.NewService(p.Call, p.config, nil)
 	if err != nil {
@@ -65,8 +66,9 @@ func (p proof) check(ctx context.Context, service *daemon.Service) error {
 	return err
 }
 
-// tolerateMembers turns the failures of single members into warnings if the lock check has passed, which proves quorum.
-// init must be able to distribute new credentials while one node is down.
+// tolerateMembers turns the failed checks of individual members into warnings if the cluster has quorum. If the check named
+// "lock" has passed, the cluster is known to have quorum. The failures are tolerated because init must be able to
+// distribute new credentials while one node is down.
 func tolerateMembers(checks snapshot.Checks) {
 	if !slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.Name == "lock" && c.Verdict == snapshot.Match }) {
 		return

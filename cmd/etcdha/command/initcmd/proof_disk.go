@@ -74,13 +74,14 @@ func diskSpaceCheck(c config.Cluster, store string, disk diskspace.Disk, count i
 	return check
 }
 
-// mostBackups returns an upper bound for the number of backups of one lineage just before a prune. It assumes that no
-// backup satisfies two retention rules.
+// mostBackups returns an upper bound for the number of backups that a store holds just before old backups are pruned. It
+// counts one series of backups (lineage), and assumes that each retention rule keeps different backups.
 func mostBackups(c config.Cluster, store string, now time.Time) int {
 	keep := c.KeepIn(store)
 	most := keep.Last + keep.Hourly + keep.Daily + keep.Weekly + keep.Monthly + keep.Yearly
 	period := max(keep.Within, keep.Moments)
-	if slices.Contains(c.Capture, store) { // if the store has a change log, a single backup is enough for the period keep.Moments
+	// If the store has a change log, one backup plus that log covers the whole period keep.Moments.
+	if slices.Contains(c.Capture, store) {
 		most = most + 1
 		period = keep.Within
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
-// relayLog rewrites the JSON log of the proof's process to this command's logger. Other lines, such as a panic, are
-// printed unchanged.
+// relayLog takes the JSON log of the process that has tested the configuration, and passes each record to this command's
+// logger. Lines that are not log records, such as the text of a panic, are printed unchanged.
 func relayLog(ctx context.Context, c *cmdline.Call, log string) {
 	for line := range strings.Lines(log) {
 		var fields map[string]any

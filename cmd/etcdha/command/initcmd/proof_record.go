@@ -22,12 +22,13 @@ const (
 	// proofRecordFile is the path of the [proofRecord]. A reboot deletes the file, and only root can write it.
 	proofRecordFile = "/run/etcdha-init.proved"
 
-	// proofLifetime is how long a passed [proof] can be reused by a later init. It leaves the user time to save the
-	// recovery key and to set up ssh between the two runs.
+	// proofLifetime is how long a later run of init may skip the configuration test after the test has passed. Between the
+	// two runs, the user needs time to save the recovery key and to set up ssh.
 	proofLifetime = time.Hour
 )
 
-// A proofRecord is a file with the digest of the installation that has last passed the proof on this host.
+// A proofRecord is a file that records the last successful configuration test on this host. The file holds a hash of the
+// configuration and the files that were tested; see [setup.digestOf].
 type proofRecord struct {
 	file   string
 	digest string // digest of the current installation
@@ -42,7 +43,8 @@ func (r proofRecord) writtenAt() time.Time {
 	return info.ModTime()
 }
 
-// isFresh reports whether the current installation has passed the proof within [proofLifetime].
+// isFresh reports whether the current configuration and files have passed the configuration test within the last
+// [proofLifetime].
 func (r proofRecord) isFresh() bool {
 	recorded, err := textfile.Read(r.file)
 	age := cmdline.Now().Sub(r.writtenAt())
@@ -54,9 +56,10 @@ func hasRisk(checks snapshot.Checks) bool {
 	return slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys || c.FilesUnread })
 }
 
-// proveOnce calls prove to test the configuration. It skips the call, and returns true, if the command has --hosts and
-// the same installation has just passed the test. Without --hosts, it always calls prove, because testing is then the
-// command's purpose.
+// proveOnce calls the function prove, which tests the configuration.
+//
+// If the command has --hosts, and the same configuration and files have passed the test recently, proveOnce skips the call
+// and returns true. Without --hosts, proveOnce always calls prove, because the test is then the purpose of the command.
 func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) (isReused bool, _ error) {
 	if len(s.namedHosts()) > 0 && r.isFresh() {
 		s.ok("proof", "passed on this host at %s UTC, with the same settings and files", r.writtenAt().UTC().Format(time.TimeOnly))
@@ -66,7 +69,8 @@ func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error))
 	_ = os.Remove(r.file) // the file may not exist
 	hasPassed, err := prove()
 	if hasPassed {
-		_ = os.WriteFile(r.file, []byte(r.digest), secretMode) // if this fails, the next init just repeats the proof
+		// If the write fails, the next run of init just tests the configuration again.
+		_ = os.WriteFile(r.file, []byte(r.digest), secretMode)
 	}
 	return false, err
 }

@@ -25,7 +25,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// An outcome is the result of a proof that ran in the service's sandbox.
+// An outcome is the result of testing the configuration with a [proof]. The test ran in a separate process, inside the
+// sandbox of the etcdha systemd service.
 type outcome struct {
 	Checks     snapshot.Checks
 	Failure    *remote.Failure
@@ -43,7 +44,8 @@ func networkVariables() []string {
 	}, func(name string) bool { return os.Getenv(name) == "" })
 }
 
-// prove runs the proof, in the service's sandbox if systemd will run the daemon. It prints the checks, and returns them.
+// prove tests the configuration with a [proof]. It prints the results of the checks, and returns them. If systemd will run
+// the daemon, the test runs in the sandbox of that systemd service.
 func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	if !s.wantsService() {
 		return s.proveInProcess(ctx)
@@ -66,7 +68,7 @@ func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	return o.Checks, o.err()
 }
 
-// proveInProcess runs the proof in this process.
+// proveInProcess tests the configuration with a [proof], without starting another process.
 func (s *setup) proveInProcess(ctx context.Context) (snapshot.Checks, error) {
 	var checks snapshot.Checks
 	report := func(c snapshot.Check) {
@@ -78,8 +80,8 @@ func (s *setup) proveInProcess(ctx context.Context) (snapshot.Checks, error) {
 	return checks, err
 }
 
-// readAsRecover checks that root can read the backup in a fresh shell, without the service's user and variables. It
-// returns false if the read fails.
+// readAsRecover checks that root can read the test backup in a fresh shell, as during a recovery. Such a shell has neither
+// the user nor the environment variables of the etcdha service. readAsRecover returns false if the read fails.
 func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 	if os.Geteuid() != 0 || !s.wantsService() {
 		return true
@@ -105,7 +107,8 @@ func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 	return true
 }
 
-// printOutcome runs the proof, and prints its outcome as JSON. [hostservice.Installer.Prove] starts it in the service's sandbox.
+// printOutcome tests the configuration with a [proof], and prints the result as JSON. It runs in a separate process, which
+// [hostservice.Installer.Prove] starts in the sandbox of the etcdha systemd service.
 func (s *setup) printOutcome(ctx context.Context) error {
 	o := outcome{Variables: networkVariables()}
 	err := proof{s, func(c snapshot.Check) { o.Checks = append(o.Checks, c) }}.run(ctx)
@@ -119,7 +122,8 @@ func (s *setup) printOutcome(ctx context.Context) error {
 	return json.NewEncoder(console.DataWriter(s.Stdout)).Encode(o)
 }
 
-// err returns the proof's failure, if any. Its hint names the permissions and variables that the service lacks.
+// err returns the error of the configuration test, or nil if the test passed. The error's hint names the permissions and
+// environment variables that the etcdha service lacks.
 func (o *outcome) err() error {
 	if o.Failure == nil {
 		return nil

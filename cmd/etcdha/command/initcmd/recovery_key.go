@@ -24,9 +24,9 @@ if no such node is left, pass your saved recovery key: --recovery-key FILE
 if the existing keys were not created by etcdha init, write the configuration yourself: docs/daemon.md
 to start over with new keys, use another name: --cluster NAME`
 
-// checkRecoveryKey refuses a recovery key that does not decrypt the cluster's existing backups. Otherwise, the key that
-// the user has saved would silently stop working for new backups. If the key is right, checkRecoveryKey looks for an
-// installation in the backups.
+// checkRecoveryKey refuses a recovery key that does not decrypt the cluster's existing backups. Otherwise, new backups
+// would be encrypted to a different key than the one that the user has saved, and the user would not notice. If the key is
+// right, checkRecoveryKey searches the backups for a saved copy of the daemon's configuration and secrets.
 func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *snapshot.Catalog, m *snapshot.Member) error {
 	backups, err := encryptedBackups(ctx, catalog, m)
 	if err != nil {

@@ -95,9 +95,9 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	return nil
 }
 
-// previewName runs checkName during a dry run, without creating the store. An unreachable store is only logged. If a
-// recovery key exists, every error is returned, because the dry run must show the installation that a real run would
-// restore.
+// previewName runs checkName during a dry run, without creating the store. Normally, it only logs that a store is
+// unreachable. If a recovery key file exists, it returns every error. A real run would then restore the daemon's
+// configuration from a backup, and the dry run must be able to show that configuration.
 func (s *setup) previewName(ctx context.Context, set *settings) error {
 	if s.hasKeyFile() {
 		store, err := s.store.Open(ctx, s.Call, set.URL, false)
@@ -123,8 +123,11 @@ func (s *setup) previewName(ctx context.Context, set *settings) error {
 	return nil
 }
 
-// checkName refuses a cluster name whose backups belong to another cluster, or are encrypted to other keys. Without a
-// recovery key, it ignores a failure to list the store, which the store's probe explains better.
+// checkName refuses a cluster name if the backups under that name belong to another cluster, or are encrypted to other
+// keys.
+//
+// If the store cannot be listed, checkName fails only if a recovery key file exists. Otherwise, it leaves the error to the
+// separate test of the store, which explains the problem better.
 func (s *setup) checkName(ctx context.Context, set *settings, store storage.Store) error {
 	catalog := &snapshot.Catalog{Store: store, Cluster: set.Name, Now: cmdline.Now}
 	listed, err := catalog.Index(ctx)

@@ -178,7 +178,8 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 		option.ShowHidden(c, catalog)(ctx)
 	}
 
-	writer, _ := o.store.Settings.NewWriter(c, nil) // cannot fail without a list of files
+	// NewWriter can fail only if it is given a list of files, and the list is nil here.
+	writer, _ := o.store.Settings.NewWriter(c, nil)
 	o.save = func(ctx context.Context, config etcdclient.Config) error {
 		fmt.Fprintln(c.Stderr, "-> "+backupStep)
 		kept, err := TakeBackup(ctx, writer, config, s)

@@ -57,7 +57,8 @@ func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 
 	next := option.NextAfter(membership.Findings(withHostCommands(o)))
 	if o.Alarmed(membership.NoSpace) {
-		// Suggest disarming unless a db is known to be full. Before 3.6, etcd does not report its quota.
+		// Suggest disarming the NOSPACE alarm, unless a member's db is known to be still full. This may be unknown, because
+		// etcd reports its quota only since version 3.6.
 		next = "etcdha alarm disarm"
 		if warnFull(c, o) {
 			next = "etcdha snapshot inspect --now"

@@ -222,7 +222,8 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 			return nil, fmt.Errorf("skipped, because another endpoint, %s, may still be computing its hash", busy)
 		}
 		if _, err := o.askStatus(ctx, client); err != nil {
-			return nil, err // no hash was requested, so the member is not busy
+			// The hash has not been requested yet, so this member cannot be busy computing it.
+			return nil, err
 		}
 
 		if o.etcd.HasTimeout(c) {

@@ -10,8 +10,9 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// checkInstaller refuses to change the members of a cluster that is managed by this host's installer. If the installer
-// only set up etcd, checkInstaller prints how to keep the installer's next run from undoing the change.
+// checkInstaller refuses to change the members if the Kubernetes installer on this host manages the etcd cluster. Some
+// installers only set up etcd, and do not manage it afterwards. For those, checkInstaller allows the change, and prints how
+// to keep the installer's next run from undoing it.
 func (ch *memberChange) checkInstaller(ctx context.Context, m *option.Cluster) error {
 	setup := etcdflags.OfHost("/")
 	onlyLeader := slices.Equal(ch.shows, []quorum.Kind{quorum.MoveLeader})

@@ -98,8 +98,8 @@ func (e retryableError) Unwrap() error { return e.error }
 // joinPause is the delay between attempts to join the cluster.
 const joinPause = 5 * time.Second
 
-// startPauses is how many times a join may find etcd stopped while it waits for etcd to start or restart. At one check
-// per [joinPause], that is one minute.
+// startPauses limits the wait for etcd to start or restart during a join. It is the number of checks that may find etcd
+// stopped. With one check per [joinPause], the wait lasts one minute.
 const startPauses = 12
 
 func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
@@ -161,7 +161,9 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 
 	switch d.Action {
 	case host.Nothing:
-		if j.service.IsAside() && !j.step.dryRun { // kubelet would stop an etcd whose manifest was moved aside
+		// If etcd's manifest was moved out of the manifest directory, kubelet would stop etcd. In that case, start etcd
+		// again, even though it may still be running.
+		if j.service.IsAside() && !j.step.dryRun {
 			return true, j.service.Start(ctx)
 		}
 		console.Printf(j.Stderr, "Nothing to do: %s.\n", d.Why)
@@ -170,7 +172,7 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 		if damage := j.findDamage(ctx); damage != nil && d.Serves {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
 		} else if damage != nil {
-			// Only warn about the damage, because the cluster may never regain quorum without this member.
+			// Start etcd despite the damage, and only warn. Without this member, the cluster may never regain quorum.
 			j.Log.Warn("the data are damaged", "error", damage, "hint", "if other members are running, pass their URLs with "+
 				"--endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
@@ -252,8 +254,9 @@ func (j *joiner) resume(ctx context.Context) error {
 	return j.service.GuardAgain(ctx)
 }
 
-// startWithData starts etcd with its existing data. If the cluster has quorum, startWithData also waits for etcd to
-// respond, because the start fails if the data comes from a cluster that this etcd bootstrapped on its own.
+// startWithData starts etcd with its existing data. If the cluster has quorum, startWithData then waits until etcd
+// responds, because the start can still fail. It fails if this etcd once bootstrapped a separate cluster, and the data
+// belongs to that cluster.
 func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decision) (again bool, err error) {
 	if !j.started {
 		if j.service.Setup.Path == "" && j.start.out != "" && !host.HasContent(j.start.out) {
@@ -311,8 +314,10 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 	return j.service.Start(ctx)
 }
 
-// change runs the membership steps that lead to goal. A refusal is marked as retryable, because its cause may be
-// temporary, such as another host joining. backups is nil if another change follows.
+// change runs the membership steps that lead to goal. If a step is refused, the error is marked as retryable, because the
+// cause may be temporary. For example, another host may be joining at the same time.
+//
+// The parameter "backups" configures the backup after the change. The caller passes nil if another change follows.
 func (j *joiner) change(ctx context.Context, goal membership.Goal, backups *backupOptions, shows ...quorum.Kind) error {
 	err := (&memberChange{
 		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows, backups: backups,

@@ -60,7 +60,9 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 		for _, m := range db.Members {
 			seen.Members = append(seen.Members, quorum.ID(m.ID))
 		}
-	case db.Revision > 0 && j.service.WALDir == "": // with an empty db or a known WAL directory, etcd simply starts afresh
+	// The WAL was not found. That is an error only if the db has data and the WAL directory is unknown. If the db is empty,
+	// or the WAL directory is known, etcd simply starts as if it had no data.
+	case db.Revision > 0 && j.service.WALDir == "":
 		return fail.WithHint(fail.Usagef("%s has etcd data, but no WAL", j.service.DataDir),
 			"if the WAL is elsewhere, add --wal-dir; if it is lost, move %s/member away", j.service.DataDir)
 	}

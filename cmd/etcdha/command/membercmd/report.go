@@ -225,7 +225,8 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	switch {
 	case line == "" || !r.format.ForPeople():
 	case slices.Contains(r.shows, s.Kind) && r.start.render != "" && r.start.out == "":
-		fmt.Fprintln(r.Stdout, "# "+line) // print a comment, because stdout is the new host's configuration file
+		// stdout is the configuration file of the new host, so print the line as a comment in that file.
+		fmt.Fprintln(r.Stdout, "# "+line)
 	case slices.Contains(r.shows, s.Kind):
 		fmt.Fprintln(r.Stdout, line)
 	default:
@@ -296,7 +297,9 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 // suggestNext returns the command that the user should run next. first describes what to do before that command, and
 // may be empty.
 func (r *stepReporter) suggestNext(o *membership.Observation) (first, command string) {
-	if r.last.Kind == quorum.Update && r.start.onStep == "" { // an --on-step hook would have restarted etcd
+	// After a peer URL update, remind the user to restart etcd. That is unnecessary with an --on-step hook, which would
+	// have restarted etcd.
+	if r.last.Kind == quorum.Update && r.start.onStep == "" {
 		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:",
 			"etcdha member status"
 	}

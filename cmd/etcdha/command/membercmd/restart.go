@@ -66,7 +66,8 @@ command stops. After an interruption, repeat the command.`,
 
 func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error) {
 	r = rollout.Request{Members: cmdline.SplitLists(c.Args...), OnlyHere: !o.ssh, Renews: o.renew}
-	// Ignore the environment variable for --etcd, which is meant for rehearsals.
+	// Use --etcd only if it is on the command line. The flag's environment variable is meant for rehearsals, not for
+	// restarts.
 	if !c.IsTyped("etcd") {
 		o.etcd = ""
 	}
@@ -100,8 +101,8 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 		"pass the etcd binary from the archive of a release")
 }
 
-// resumeCommand returns the command line with which another operator can resume the restart. The flags that specify the
-// change are returned separately.
+// resumeCommand returns the command line with which another operator can resume the restart. The line omits the flags that
+// say what the restart changes. The second result holds those flags.
 func (o *restartOptions) resumeCommand(c *cmdline.Call) (line, flags string) {
 	hostname, _ := os.Hostname()
 	line = "run on " + hostname + ": " + c.Name

@@ -22,7 +22,8 @@ import (
 func (r *stepReporter) printService(ctx context.Context, o *membership.Observation) {
 	_, err := os.Stat(systemd.InitDropIn)
 	isInstalled := err == nil && option.HasDefaultConfig()
-	isJoining := r.service != nil // a joining host stays in the cluster, and already has the service
+	// During "member join", print nothing. This host stays in the cluster, and already has the etcdha service.
+	isJoining := r.service != nil
 	if !isInstalled || isJoining || !r.format.ForPeople() {
 		return
 	}
@@ -32,8 +33,8 @@ func (r *stepReporter) printService(ctx context.Context, o *membership.Observati
 		members = append(members, etcdclient.Hosts(m.PeerURLs...)...)
 	}
 
-	// Print the instructions only if this host runs or ran an etcd member. If it does not, the etcdha service is deployed
-	// on the control-plane nodes, and the etcd hosts do not need it.
+	// Print the instructions only if this host runs an etcd member, or ran one before this change. Otherwise, the etcdha
+	// service runs on the control-plane nodes instead of the etcd hosts, so a new etcd host does not need the service.
 	isLocal := func(name string) bool { return host.IsNamed(ctx, name) }
 	if slices.ContainsFunc(slices.Concat(members, hostsOfSteps(r.taken, quorum.Remove)), isLocal) {
 		printServiceLines(r.Stderr, r.taken, members)

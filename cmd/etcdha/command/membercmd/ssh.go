@@ -111,11 +111,14 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		return err
 	}
 	e.Apiservers = r.rollout
-	// Promote learners even on an old etcd version, as "member join" and kubeadm do. The plan shows a warning.
+	// Promote learners even on etcd 3.5.1 to 3.5.19, which can forget a promotion during an upgrade to 3.6. "member join"
+	// and kubeadm also promote on these versions. The plan warns the user of the risk.
 	e.PromotesOnOldEtcd = true
 
 	o, err := e.Run(ctx, r.goal)
-	if r.plan != nil && !r.hasShownPlan { // the plan was refused before the steps on the hosts were known
+	// The steps on the hosts are normally printed with the plan. If the plan was refused before those steps were known,
+	// print the plan without them.
+	if r.plan != nil && !r.hasShownPlan {
 		r.showPlan(r.seen, r.plan, rollout.Steps{})
 	}
 
@@ -127,7 +130,8 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 
 	switch {
 	case errors.Is(err, rollout.ErrTakenBack):
-		if r.promoted { // members that were promoted before the failure stay in the cluster
+		// Members that were promoted before the failure stay in the cluster, so back up the changed member list.
+		if r.promoted {
 			err = errors.Join(err, r.backups.saveChanged(ctx, r.Call, m.Config, r.seen))
 		}
 		printLeft(r.Stderr, r.left)
@@ -144,7 +148,8 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	}
 
 	printLeft(r.Stderr, r.left)
-	// Suggest no next command on a host that has left, because its certificates and configuration may be gone.
+	// If this host has just left the cluster, do not suggest a next command. The host's certificates and configuration may
+	// be gone.
 	if r.rollout.HasRetiredHere() && r.format.ForPeople() {
 		r.printCount(o)
 		console.Printf(r.Stderr, "\nThis host has left the cluster. Go on at a host that stays.\n")
@@ -155,9 +160,11 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	return errors.Join(r.finish(o), r.backupErr)
 }
 
-// updateNextEndpoints points the suggested next command at the leader after a removal, because the user's endpoint may
-// belong to the removed member. This is unnecessary if the user is root and gave no endpoints. The next command then uses
-// this host's settings, which are already updated.
+// updateNextEndpoints makes the suggested next command connect to the leader after a member was removed. The endpoint that
+// the user gave may belong to the removed member.
+//
+// It does nothing if the user is root and gave no endpoints. The next command then reads the endpoints from this host's
+// settings, which have already been updated.
 func (r *stepReporter) updateNextEndpoints(o *membership.Observation) {
 	leader := o.Member(o.Leader)
 	usesHost := !r.IsSet("endpoints") && r.rollout.IsRoot

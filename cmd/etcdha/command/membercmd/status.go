@@ -22,8 +22,9 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// verdictWait is how long "member status" waits for the verdict. It allows for the timeouts of a cluster without
-// quorum, but keeps a slow store from delaying the operator any further.
+// verdictWait is how long "member status" waits for the overall verdict (safe, warning or danger) that "etcdha status"
+// would give. The time is long enough for requests to a cluster without quorum to time out. A longer limit would let a
+// slow store keep the operator waiting.
 const verdictWait = 20 * time.Second
 
 // memberStatusOptions are the flags of the "member status" command.
@@ -95,7 +96,9 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	registry := m.Client.Registry(m.Endpoints)
 	change := m.Client.Unfinished(ctx, seen)
 	var withdrawn []membership.Finding
-	if len(change) == 0 { // the remedy for an unfinished change also clears any marks for removal
+	// Look for members that are marked for removal only if no membership change is unfinished. The fix for an unfinished
+	// change also clears those marks.
+	if len(change) == 0 {
 		withdrawn = controlplane.FindWithdrawn(ctx, registry, seen)
 	}
 

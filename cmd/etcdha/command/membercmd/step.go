@@ -195,7 +195,8 @@ func (ch *memberChange) run(ctx context.Context) error {
 	}
 	o, err := e.Run(ctx, ch.goal)
 	if o != nil {
-		report.findImage(ctx, m, o) // prepare has not looked up the image if the plan was empty
+		// Look up the etcd image here too, because the prepare method does not do so for an empty plan.
+		report.findImage(ctx, m, o)
 	}
 	defer func() { report.reprintConfig(o) }()
 

@@ -50,8 +50,8 @@ func salvageHint(ctx context.Context, src *source.Source) string {
 	return salvage
 }
 
-// WithWAL improves the error for a db that a restore has refused because it has no digest. If a WAL is next to the db,
-// the hint suggests a salvage.
+// WithWAL improves the error from a restore that has refused a db file for lacking the checksum that etcd appends to
+// snapshots. If a WAL is next to the db file, the new hint suggests salvaging the data directory.
 func WithWAL(ctx context.Context, src *source.Source, err error) error {
 	if !errors.Is(err, dbfile.ErrNoDigest) {
 		return err

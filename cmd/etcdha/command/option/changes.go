@@ -76,8 +76,8 @@ func (o *Source) choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	return o.FromChoice(c, choice), nil
 }
 
-// WarnOfFork warns if newer backups belong to another lineage than the chosen state, because the cluster was restored
-// or re-created.
+// WarnOfFork warns if the cluster was restored or re-created after the chosen state. It detects this from newer backups
+// that belong to a different series of backups (lineage).
 func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 	fork := choice.Fork()
 	if fork == nil {
@@ -121,7 +121,7 @@ func warnOfClock(c *cmdline.Call, m *replay.Moment) {
 	}
 }
 
-// WarnOfLaterChanges warns if the store has captured changes that are newer than the backup being restored.
+// WarnOfLaterChanges warns if the store's change log holds changes that are newer than the backup being restored.
 func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source) {
 	if !src.IsBackup() || src.Backup.Kind != snapshot.KindOrdinary {
 		return

@@ -35,8 +35,8 @@ func HasDefaultConfig() bool {
 // recovery. If a certificate setting has a placeholder, this host's own certificate is used instead.
 func ReadConfig(path string) (*config.File, error) { return readConfig(path, path == DefaultConfig) }
 
-// readConfig implements [ReadConfig]. isOfService means that the file is the configuration of this host's service; see
-// [endpoints.Fit].
+// readConfig implements [ReadConfig]. The parameter isOfService is true if the file is the configuration of the etcdha
+// systemd service on this host. readConfig passes that parameter on to [endpoints.Fit].
 func readConfig(path string, isOfService bool) (*config.File, error) {
 	f, err := config.Read(path, config.Options{}.OrPlaceholders())
 	if err != nil {

@@ -57,10 +57,19 @@ type ConnectionFlag struct {
 	// Secret returns the part of a value that must never be shown. It is nil if the flag holds no secret.
 	Secret func(value string) string
 
-	address    bool // selects the members to connect to
-	nonEmpty   bool // an empty value is an error, because it would select other members
-	identity   bool // selects a certificate or a CA, in place of kubeadm's
-	anyCluster bool // the flag's environment variables also apply to an apiserver's etcd, which may be another cluster
+	address bool // selects the members to connect to
+
+	// nonEmpty is true if an empty value is an error. With an empty value, the command would connect to other members than
+	// the user intended.
+	nonEmpty bool
+
+	// identity is true if the flag selects a certificate or a CA. Setting such a flag keeps etcdha from using kubeadm's
+	// certificates.
+	identity bool
+
+	// anyCluster is true if the flag's environment variables are used even to connect to an apiserver's etcd. The variables
+	// of other flags are ignored there, because they may be meant for a different cluster.
+	anyCluster bool
 }
 
 // ConnectionTable lists the connection flags, with the same names, defaults and variables as in etcdctl.
@@ -281,9 +290,9 @@ func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
 
 // Config returns the settings for connecting to etcd.
 //
-// If no flag or configuration selects members or a CA, it uses this host's connection; see [host.FindEtcd]. If only
-// https:// endpoints are given, it adds kubeadm's certificates, or else the certificates of this host's etcd or
-// apiserver.
+// If neither the flags nor the configuration file give endpoints or a CA, Config uses the connection settings that it finds
+// on this host; see [host.FindEtcd]. If they give https:// endpoints but no credentials, Config adds certificates. It
+// prefers kubeadm's certificates, and falls back to the certificates of this host's etcd or apiserver.
 func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
 	config := o.Client
 	if err := o.findEndpoints(ctx, c, &config); err != nil {
@@ -348,8 +357,9 @@ func hasOwnTLS(c *cmdline.Call) bool {
 	return slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return f.identity && c.IsSet(f.Name) })
 }
 
-// replacesHost reports whether the user's flags replace this host's connection settings. TLS flags always replace them. Without
-// TLS flags, --user replaces them only if etcd is reachable without the host's settings.
+// replacesHost reports whether the user's flags should be used instead of the connection settings found on this host. That
+// is always so if a TLS flag is set. If only --user is set, it is so only if etcd can be reached without the host's
+// settings.
 func replacesHost(ctx context.Context, c *cmdline.Call, config etcdclient.Config) bool {
 	if hasOwnTLS(c) || !c.IsSet("user") {
 		return hasOwnTLS(c)
@@ -382,7 +392,8 @@ func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config 
 		return nil
 	}
 	if !o.insecureDiscovery {
-		// As in etcdctl, verify the domain, so that a forged DNS answer cannot impersonate a member.
+		// As in etcdctl, require the members' certificates to be valid for the discovery domain. A forged DNS answer then
+		// cannot direct the client to a server that impersonates a member.
 		config.ServerName = o.domain
 	}
 	config.Endpoints, err = etcdclient.Discover(ctx, o.domain, o.service, o.insecureDiscovery)

@@ -17,12 +17,13 @@ func (o *Connection) FlagsOfAPIServer() []cli.Flag {
 	return o.Flags()
 }
 
-// ConfigOfAPIServer returns the connection to an apiserver's etcd servers. It uses the apiserver's own certificates,
-// unless flags override them.
+// ConfigOfAPIServer returns the settings for connecting to an apiserver's etcd servers. It uses the apiserver's own
+// certificates, unless flags override them.
 //
-// Environment variables for endpoints and certificates are ignored. They may point to another etcd, but the restart lock and the
-// marks of withdrawn members must be stored in the apiserver's etcd. The user and the password may come from variables, to keep
-// the password off the command line.
+// It ignores the environment variables for endpoints and certificates, because they may point to a different etcd cluster.
+// etcdha must use the apiserver's own cluster. There it stores the lock for apiserver restarts, and the records that mark
+// members for removal. The user name and the password may still come from environment variables, so that the password need
+// not appear on the command line.
 func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
 	typed := *o
 	for _, flag := range ConnectionTable {
@@ -36,7 +37,10 @@ func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *
 	if !c.IsTyped("cacert") {
 		config.CACert = ca
 	}
-	if c.IsTyped("cert", "key") { // take both from the user's settings, even if one of the two comes from a variable
+
+	// If --cert or --key is on the command line, use the user's values for both. The other value may come from an
+	// environment variable.
+	if c.IsTyped("cert", "key") {
 		cert = o.Client.Cert
 		key = o.Client.Key
 	}

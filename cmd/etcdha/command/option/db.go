@@ -157,8 +157,8 @@ func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *Stat
 	return in, err
 }
 
-// OpenHistory opens a snapshot for a command that reads only the changes since the last compaction. If a partial read
-// of the backup is much faster, the other parts are neither read nor verified.
+// OpenHistory opens a snapshot for a command that needs only the changes since the last compaction. If it is much faster to
+// read only the needed parts of a backup, OpenHistory does so. The rest of the backup is then neither read nor verified.
 func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Source) (*OpenDB, error) {
 	if !src.IsBackup() {
 		return o.verify(ctx, c, src)

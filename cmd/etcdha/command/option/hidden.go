@@ -11,11 +11,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// FindBackups prepares a catalog for reading. If the store has only one cluster, FindBackups selects that cluster. In a versioned
-// store, it also reveals the hidden backups, whose objects were deleted or overwritten but remain as older versions.
+// FindBackups prepares a catalog for reading. If the store has only one cluster, FindBackups selects that cluster.
 //
-// If no backup is left at all, it reveals every deleted backup. A prune never removes the newest backup, so something else must
-// have emptied the store.
+// In a versioned store, a backup whose objects were deleted or overwritten can remain as older object versions. FindBackups
+// makes such hidden backups visible to the catalog. If the store still seems empty after that, FindBackups makes every
+// deleted backup visible, as --deleted does. The reason is that pruning never removes the newest backup, so something else
+// must have emptied the store.
 func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	store := catalog.Store
 	versions, ok := store.(storage.Versioner)
@@ -29,7 +30,9 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 	}
 	isEmpty := len(listed) == 0
 	cluster := catalog.Cluster
-	if isEmpty && !o.HasCluster(c) { // also search other names, whose backups may all be hidden
+	// The user chose no cluster, and the default name has no backups. Search under all cluster names, because a cluster may
+	// have only hidden backups left.
+	if isEmpty && !o.HasCluster(c) {
 		others, _ := catalog.Clusters(ctx)
 		isEmpty = len(others) == 0
 		cluster = ""
@@ -66,8 +69,9 @@ func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {
 	}
 }
 
-// ShowHidden lets a save see the hidden backups in a store, so that it continues their lineage. The returned function searches
-// for these backups.
+// ShowHidden prepares a catalog for saving a backup. It lets the catalog see hidden backups, which were deleted or
+// overwritten but remain as older object versions. The new backup can then continue the same series of backups (lineage).
+// The caller must call the returned function to search for the hidden backups.
 func ShowHidden(c *cmdline.Call, catalog *snapshot.Catalog) (find func(context.Context)) {
 	versions, ok := catalog.Store.(storage.Versioner)
 	if !ok {

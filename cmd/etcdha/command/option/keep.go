@@ -11,7 +11,8 @@ import (
 
 // Keep has the flags of a retention policy.
 type Keep struct {
-	Policy retention.Policy // the flags set only the counts, such as Daily
+	// Policy holds the retention policy. The flags set only its count fields directly, such as Daily.
+	Policy retention.Policy
 
 	Within, Moments, Lineages, Zone string // unparsed flag values
 }

@@ -42,7 +42,8 @@ func (o *Login) Read(ctx context.Context, c *cmdline.Call) (user, password strin
 	if c.IsTyped("user") {
 		name, _, _ := strings.Cut(config.User, ":")
 		c.Typed["user"] = []string{name}
-	} else if err != nil { // the variable may be meant only for etcdctl
+	} else if err != nil {
+		// The user name came from an environment variable, which may be meant only for etcdctl. Continue without that user.
 		c.Log.Warn("going on without the user of the environment", "error", err)
 		return "", "", nil
 	}

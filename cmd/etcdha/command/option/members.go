@@ -56,7 +56,8 @@ type Members struct {
 	Joins  bool     // ask this host's etcd last, because it may belong to another cluster
 	Others []string // additional endpoints, which are tried first
 
-	// KeepsCertificates lets the command connect after it has deleted its own certificates.
+	// KeepsCertificates lets the command keep connecting to etcd even after it has deleted the certificate files that it
+	// uses.
 	KeepsCertificates bool
 }
 
@@ -177,8 +178,8 @@ func ParseZones(pairs []string) (map[string]string, error) {
 	return zones, nil
 }
 
-// CheckZones refuses a zone for an unknown member. After such a typo, the intended member would have no zone, and the
-// cluster would look better spread than it is.
+// CheckZones refuses a --zone flag that names an unknown member, which is probably a typo. The intended member would be
+// left without a zone, and the members would seem to be spread over the zones better than they really are.
 func CheckZones(o *membership.Observation, zones map[string]string, new []string) error {
 	for _, name := range slices.Sorted(maps.Keys(zones)) {
 		if slices.Contains(new, name) {

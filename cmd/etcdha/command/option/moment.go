@@ -23,8 +23,10 @@ type Moment struct {
 	Revision int64
 	Decrypt  func(key, value []byte) ([]byte, error) // decrypts Leases that are encrypted at rest; may be nil
 
-	time   time.Time // the parsed value of --at
-	chosen int64     // the revision of the moment, once the snapshot was read
+	time time.Time // the parsed value of --at
+
+	// chosen is the revision that --at or --rev selects. It is set when the snapshot is read.
+	chosen int64
 }
 
 // Flags returns --at and --rev.
@@ -68,7 +70,8 @@ func (o *Moment) OpenOnly(ctx context.Context, c *cmdline.Call, from *Source) (*
 	return o.Open(ctx, c, from, arg)
 }
 
-// Open opens the snapshot that arg names. If arg is empty, Open finds the backup whose history contains the moment.
+// Open opens the snapshot that arg names. If arg is empty, Open finds a backup whose history contains the revision or time
+// that --rev or --at selects.
 func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg string) (src *source.Source, err error) {
 	if err := o.Check(c); err != nil {
 		return nil, err
@@ -88,7 +91,8 @@ func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg st
 	return src, err
 }
 
-// Use makes src cut its snapshot at the selected moment. It does nothing if src reaches the moment by replaying the change log.
+// Use makes src roll its snapshot back to the selected revision or time. It does nothing if src reaches that point by
+// replaying the change log.
 func (o *Moment) Use(c *cmdline.Call, src *source.Source) {
 	if o.IsGiven(c) && src.LogRevision() == 0 {
 		src.Moment = o.choose
@@ -115,7 +119,8 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 	return err
 }
 
-// find returns a source for the moment. It prefers the change log, and falls back to a backup whose history contains the moment.
+// find returns a source from which the selected revision or time can be restored. It prefers the change log, and falls back
+// to a backup whose history contains that revision or time.
 func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
 	src, err := from.choose(ctx, c, o.query(source.Now))
 	if errors.Is(err, source.ErrNoMoment) {
@@ -143,7 +148,7 @@ func (o *Moment) query(ref string) source.Query {
 	return source.Query{Ref: ref, Revision: o.Revision, Time: o.time}
 }
 
-// choose returns the revision of the moment in a db. It implements restore.Moment.
+// choose returns the revision in db that corresponds to --at or --rev. It implements restore.Moment.
 func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	o.chosen = o.Revision
 	if o.at == "" {
@@ -182,7 +187,7 @@ func InUTC(t time.Time) string {
 	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
 }
 
-// Print prints the revision at which the snapshot was cut, and the data that cannot be rolled back.
+// Print prints the revision to which the snapshot was rolled back, and names the data that cannot be rolled back.
 func (o *Moment) Print(w io.Writer) {
 	if o.chosen > 0 {
 		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version have no history, "+

@@ -16,7 +16,8 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// nearbyLimit is how long etcdha searches for a similar store URL that has backups. The search delays an error or a warning.
+// nearbyLimit limits the search for a store that has backups and whose URL is similar to the given URL. The user waits for
+// this search before seeing the error or warning about missing backups.
 const nearbyLimit = 10 * time.Second
 
 // ErrNearby marks an error whose hint names the stores that the user has probably meant.

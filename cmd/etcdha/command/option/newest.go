@@ -14,9 +14,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// checkNewest applies [source.LatestPolicy]. If the choice is ambiguous, the error has a command line for each candidate.
+// checkNewest uses [source.LatestPolicy] to decide whether the chosen backup may serve as "latest" or "now". If several
+// backups could be meant, the error shows a command line for each of them.
 func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, choice *source.Choice) error {
-	isRestored := len(c.Args) == 0 || c.Args[0] == ref // false for the snapshot that a preview only compares with
+	// A preview can compare the snapshot to restore with a second snapshot. isRestored is false for that second snapshot.
+	isRestored := len(c.Args) == 0 || c.Args[0] == ref
 	policy := source.LatestPolicy{
 		Stores:         o.Stores,
 		Live:           o.Live(c),

@@ -72,16 +72,20 @@ func findCommand(c *cmdline.Call, text string) (string, cmdline.Takes) {
 	return "", cmdline.Takes{}
 }
 
-// takes returns the groups of flags that a command with these options can inherit from the command that suggests it.
+// takes returns the groups of flags that a command with these options accepts. When another command suggests running this
+// command, it copies the user's flags from these groups into the suggestion.
 func (o options) takes() cmdline.Takes {
-	if o.etcd != nil && o.etcd.isOfAPIServer { // such a command runs on an apiserver's host, which has its own settings
+	// A command that connects to an apiserver's etcd inherits no flags. It runs on the apiserver's host, which has its own
+	// settings.
+	if o.etcd != nil && o.etcd.isOfAPIServer {
 		return cmdline.Takes{}
 	}
 	hasStore := o.store != nil && !o.store.IsArgument && !o.store.WritesIfTyped
 	return cmdline.Takes{Config: o != options{}, Store: hasStore, Connection: o.etcd != nil, Login: o.login != nil}
 }
 
-// repeatStore returns the typed store flags that the next command lacks.
+// repeatStore returns the store flags to add to a suggested command. These are the store flags that the user typed and that
+// the suggested command does not have yet.
 func repeatStore(c *cmdline.Call, has func(flag string) bool) (flags string) {
 	if !slices.Contains(c.Flags, "store") {
 		return ""

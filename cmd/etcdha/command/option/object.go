@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/storage/s3"
 )
 
-// ObjectURL is the placeholder for an argument that names another tool's snapshot in a bucket. A [FileOrID] argument
-// accepts such a URL too.
+// ObjectURL is the placeholder that help texts show for an argument that is the S3 URL of a snapshot saved by another tool.
+// An argument shown as [FileOrID] accepts such a URL too.
 const ObjectURL = objectScheme + "BUCKET/KEY"
 
 const objectScheme = "s3://"
@@ -112,7 +112,8 @@ func (o *Store) openBucket(ctx context.Context, c *cmdline.Call, arg string) (_ 
 	}
 
 	name, key, _ := strings.Cut(place, "/")
-	if strings.Contains(name, ":") && strings.Contains(key, "@") { // a secret key can contain a slash
+	// Detect a URL of the form s3://ID:SECRET@BUCKET. If the secret contains a slash, the "@" ends up in the variable key.
+	if strings.Contains(name, ":") && strings.Contains(key, "@") {
 		err := fail.Usagef("the S3 URL contains credentials")
 		return bucket{}, "", fail.WithHint(err, "set %s instead", s3.Kind.Credentials.Usual)
 	}

@@ -73,7 +73,8 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 		// Skip hidden directories. In .metadata, k3s keeps a file with the same name as each snapshot.
 		isHidden := strings.Contains("/"+strings.TrimPrefix(o.Key, dir), "/.")
 
-		// Require a backup ID, because another tool's dated directory can look like a lineage.
+		// Treat an object as part of an etcdha backup only if its key contains a backup ID. The directory name alone is not
+		// enough, because another tool's directory that is named after a date can look like one of etcdha's.
 		if l, _ := source.Locate(o.Key); l.ID != "" {
 			stores = append(stores, l)
 		} else if !isHidden && o.Size > 0 {
@@ -120,8 +121,8 @@ func (b bucket) storeHint(l source.Location) string {
 		"  etcdha snapshot list " + storeFlags(b.URL().String(), l, DefaultName)
 }
 
-// checkNotOurs refuses an object that belongs to one of etcdha's own backups. The backup's db is allowed with a
-// warning, because its manifest may be lost.
+// checkNotOurs refuses an object that is part of a backup made by etcdha. As an exception, it allows the backup's db file
+// with a warning. The user may have to name that file directly if the backup's manifest is lost.
 func (b bucket) checkNotOurs(c *cmdline.Call, key string) error {
 	l, isOurs := source.Locate(key)
 	if !isOurs || l.ID == "" {

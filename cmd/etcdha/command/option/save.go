@@ -15,8 +15,9 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// ChooseMember returns the member to take the snapshot from. If the db is copied on this host, a child process of etcdha ends a
-// copy that takes too long; see [snapshot.GuardConnection].
+// ChooseMember returns the member to take the snapshot from. The snapshot may be taken by copying the db file on this host.
+// For that case, ChooseMember sets up a child process that ends the copy if it takes too long; see
+// [snapshot.GuardConnection].
 func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
 	diskspace.AddDataDir(host.DataDir)
 	host.Guard, err = cmdline.OwnGuard()
@@ -88,7 +89,9 @@ func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string,
 				return
 			}
 			_, errs[i] = callStore(ctx, c, url, func(ctx context.Context) (any, error) {
-				_, _ = changelog.Exists(ctx, stores[i], cluster) // only a timeout matters here; the save reports other errors
+				// This request only tests whether the store answers in time. Other errors are reported later, when the
+				// backup is saved.
+				_, _ = changelog.Exists(ctx, stores[i], cluster)
 				return nil, ctx.Err()
 			})
 		})

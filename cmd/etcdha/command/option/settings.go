@@ -28,12 +28,21 @@ type Settings struct {
 	Cluster   *config.Cluster // the cluster whose backups the command uses; may be nil
 	Live      *config.Cluster // the cluster whose members the command connects to; may be nil
 
-	// HostIsOther means that this host runs the etcd of another cluster. It is set only for a command with [Store.NamesHosts].
+	// HostIsOther is true if the etcd on this host does not belong to the cluster selected from the configuration file. It
+	// is computed only for commands that can work on other hosts; see [Store.NamesHosts].
 	HostIsOther bool
 
-	content        config.File // the whole file, for the credentials of its other stores
-	isRequired     bool        // the user has named the file, or the command has no store without it
-	isChosenByFlag bool        // --store or --cluster selected Live from several clusters
+	// content is the whole configuration file. It provides the credentials of stores that the selected cluster does not
+	// list.
+	content config.File
+
+	// isRequired is true if the user has named the configuration file, or if the command needs a store and only the file
+	// can provide one.
+	isRequired bool
+
+	// isChosenByFlag is true if the file has several clusters, and --store or --cluster selected the cluster in the Live
+	// field.
+	isChosenByFlag bool
 }
 
 // Alone returns a configuration that contains only s.Cluster, which must not be nil.
@@ -62,12 +71,14 @@ func markerOf(o options) cli.Flag { return &marker{cli.BoolFlag{Hidden: true}, o
 // Apply implements [cli.Flag].
 func (*marker) Apply(*flag.FlagSet) error { return nil }
 
-// WithoutSettings removes the markers from flags, so that the configuration file does not fill in their options.
+// WithoutSettings returns the flags without their [marker] entries. Without a marker, the options behind these flags are
+// not filled in from the configuration file.
 func WithoutSettings(flags []cli.Flag) []cli.Flag {
 	return slices.DeleteFunc(flags, func(f cli.Flag) bool { _, ok := f.(*marker); return ok })
 }
 
-// AddSettings gives --config to each command that has a [Store] or a [Connection], and completes its options before it runs.
+// AddSettings adds the --config flag to each command that has a [Store] or a [Connection]. Before such a command runs, its
+// options are filled in from the configuration file.
 func AddSettings(app *cli.App) {
 	takes := make(map[string]cmdline.Takes)
 	var add func(parent string, commands []*cli.Command)
@@ -145,8 +156,9 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 	r := o.request(ctx, c)
 	s := Settings{File: cmp.Or(named, DefaultConfig), IsDefault: named == "", isRequired: named != "" || r.lacksStore()}
 
-	// A command that changes hosts must not assume that this host belongs to the configured cluster, even with the service's own
-	// file. Only a comparison of addresses may decide that.
+	// With the configuration file of the etcdha service, readConfig may normally assume that this host belongs to the
+	// configured cluster. A command that changes hosts must not rely on that assumption. It has to compare the addresses
+	// instead.
 	changesHosts := o.store != nil && o.store.NamesHosts != nil
 	f, err := readConfig(s.File, s.File == DefaultConfig && !changesHosts)
 	if err != nil {

@@ -16,10 +16,12 @@ type Need int
 
 // The values of Need.
 const (
-	NeedsStore   Need = iota // the command fails unless the configuration has a store
-	MayUseStore              // the command works on members, a host or a file, and uses their cluster's stores if it has any
-	TriesStore               // like MayUseStore, but unusable store settings are only a warning
-	WantsNoStore             // the command uses no store
+	NeedsStore Need = iota // the command fails unless the configuration has a store
+	// MayUseStore is for a command that works on members, a host or a file. If the cluster concerned has configured stores,
+	// the command uses them.
+	MayUseStore
+	TriesStore   // like MayUseStore, but unusable store settings are only a warning
+	WantsNoStore // the command uses no store
 )
 
 // Optional is the [Store.Need] for a command that always works without a store.
@@ -33,8 +35,8 @@ func UnlessFiles(c *cmdline.Call) Need {
 	return NeedsStore
 }
 
-// need returns the [Need] of a command that reads a db. The command needs no store if one of its arguments is a file. A second
-// argument does not matter, because it may name a Kubernetes object.
+// need returns the [Need] of a command that reads a db. The command needs no store if at least one of its arguments is a
+// file. The other argument need not be a file, because it may name a Kubernetes object.
 func (o *DB) need(c *cmdline.Call) Need {
 	if o.Now || countFiles(c.Args) > 0 {
 		return MayUseStore
@@ -52,7 +54,7 @@ type request struct {
 	name         string // the cluster's name, or "" if none is given
 	givesStores  bool
 	givesMembers bool
-	namesHosts   bool // the members are on other hosts that have not been contacted yet
+	namesHosts   bool // the user has named other hosts, which run the members and have not been contacted yet
 
 	namesStore func(config.Store) bool
 	hasMembers func() bool                // reports whether the user or this host provides endpoints
@@ -93,7 +95,8 @@ func (r *request) choose(s *Settings, f *config.File) error {
 	}
 	owners := filter(named, func(c *config.Cluster) bool { return slices.ContainsFunc(c.Stores, r.namesStore) })
 
-	// If a command would work without the configuration file, the file must not redirect it to other members.
+	// If the command would work without the configuration file, it must connect to the same members as it would without the
+	// file.
 	ignoresHost := s.isRequired || r.namesHosts
 	fileGivesMembers := !r.givesMembers && (ignoresHost || !r.hasMembers())
 	switch {
@@ -133,7 +136,9 @@ func (r *request) chooseBackups(s *Settings, candidates []*config.Cluster) *conf
 		return s.Live
 	case anyMembersFit && len(candidates) == 1:
 		return candidates[0]
-	case r.givesStores: // the name is enough, because all backups under one name use the same encryption and signing keys
+	// Matching the cluster by name is enough here, because all backups under one cluster name use the same encryption and
+	// signing keys.
+	case r.givesStores:
 		return only(filter(candidates, func(c *config.Cluster) bool { return c.Name == r.name || c.Name == DefaultName }))
 	case r.name != "" && !r.saves:
 		return only(candidates)

@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// addMembers records the members that a command would connect to without a configuration file. etcd is nil for a
-// command that works on this host.
+// addMembers records in r which members the command would connect to if there were no configuration file. The parameter
+// "etcd" holds the command's connection flags. It is nil for a command that works on the local host.
 func (r *request) addMembers(ctx context.Context, c *cmdline.Call, etcd *Connection) {
 	etcd = cmp.Or(etcd, new(Connection))
 	r.givesMembers = etcd.givesMembers()
@@ -31,8 +31,9 @@ func (r *request) addMembers(ctx context.Context, c *cmdline.Call, etcd *Connect
 	}
 }
 
-// lacksTLS reports whether an etcd without TLS answers at the address of a cluster that is configured with TLS. This
-// happens with the packaged default configuration, which assumes kubeadm's address on every host.
+// lacksTLS reports whether the cluster is configured with TLS, but the etcd at the endpoint answers without TLS. This
+// mismatch happens with the default configuration file from the etcdha package. That file assumes that every host runs
+// kubeadm's etcd at the usual address.
 func lacksTLS(ctx context.Context, endpoint string, cluster *config.Cluster) bool {
 	if slices.ContainsFunc(cluster.Endpoints, host.IsNotHTTPS) || !host.IsNotHTTPS(endpoint) {
 		return false
@@ -66,8 +67,9 @@ func (o *Connection) ownEndpoints(ctx context.Context, c *cmdline.Call) []string
 	return []string{host.DefaultEndpoint}
 }
 
-// belongToCluster reports whether any of the endpoints is known to be a member of the cluster. It compares addresses,
-// because two clusters can have the same ID. The cluster's credentials are sent only to its own endpoints.
+// belongToCluster reports whether any of the endpoints is known to be a member of the configured cluster. It compares
+// addresses instead of cluster IDs, because two clusters can have the same ID. It never sends the configured cluster's
+// credentials to an endpoint that is not among that cluster's endpoints.
 func belongToCluster(ctx context.Context, endpoints []string, cluster *config.Cluster) bool {
 	if len(endpoints) == 0 {
 		return false
@@ -152,8 +154,8 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 	own := hostConnection()
 	endpoints := o.Endpoints()
 	if !o.givesMembers() {
-		// If the file names this host's own endpoints, prefer the host's connection settings. Unlike the file's settings, they fall
-		// back to the other members.
+		// If the configuration file names the same endpoints that this host uses, prefer the connection settings found on
+		// the host. The host's settings fall back to the other members, which the settings in the file do not.
 		o.isOfHost = overlap(ctx, file.Endpoints, own.Endpoints) && !isIdentified(c)
 		if !o.isOfHost {
 			if err := checkKnown("endpoints", file.Endpoints...); err != nil {
@@ -167,7 +169,10 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 	if o.isOfHost {
 		endpoints = []string{own.Endpoints[max(0, slices.IndexFunc(own.Endpoints, host.IsLocal))]}
 	}
-	if !s.isRequired { // an outdated password or certificate must not lock out the operator
+
+	// If the command can work without the configuration file, test the file's credentials first. An outdated password or
+	// certificate in the file must not lock out the operator.
+	if !s.isRequired {
 		if err := o.checkLogin(ctx, endpoints, file, own); err != nil {
 			return s.tolerate(c, err)
 		}
@@ -196,11 +201,15 @@ func (o *Connection) checkLogin(ctx context.Context, endpoints []string, file, o
 func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Config) error {
 	named := filter([]string{file.CACert, file.Cert, file.Key}, func(name string) bool { return name != "" })
 	hasOther := o.isOfHost || !s.isRequired
-	if len(readable(named)) < len(named) && hasOther { // the files may exist only in a pod, or on a lost host
+	// If the configured certificate files cannot be read, and other settings are available, do without these files. They
+	// may exist only in a pod, or on a host that was lost.
+	if len(readable(named)) < len(named) && hasOther {
 		return nil
 	}
 
-	givesCertificate := o.Client.Cert != "" && (c.IsTyped("cert") || !o.isOfAPIServer) // see ConfigOfAPIServer
+	// When connecting to an apiserver's etcd, a certificate counts only if it is on the command line; see
+	// [Connection.ConfigOfAPIServer].
+	givesCertificate := o.Client.Cert != "" && (c.IsTyped("cert") || !o.isOfAPIServer)
 	o.Client.CACert = cmp.Or(o.Client.CACert, file.CACert)
 	o.Client.Cert = cmp.Or(o.Client.Cert, file.Cert)
 	o.Client.Key = cmp.Or(o.Client.Key, file.Key)
@@ -209,7 +218,8 @@ func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Co
 	}
 	o.hasFileIdentity = len(named) > 0 || file.InsecureSkipVerify
 
-	hasUser := o.Client.User != "" || givesCertificate && !s.isRequired // etcd takes the user name from the certificate
+	// A client certificate also counts as a user, because etcd takes the user name from the certificate.
+	hasUser := o.Client.User != "" || givesCertificate && !s.isRequired
 	if file.User == "" || hasUser {
 		return nil
 	}

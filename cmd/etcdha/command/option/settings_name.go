@@ -14,8 +14,9 @@ import (
 
 // useName takes the cluster's name from the configuration file.
 //
-// Without a configuration file, --store selects the backups under the name "default". A user who has not passed --config may
-// still mean those backups. If the store has any, useName therefore either falls back to that name or warns that it ignores them.
+// Without a configuration file, --store selects the backups under the cluster name "default". A user who has not passed
+// --config may expect those backups, although etcdha has found the default configuration file. If the store has backups
+// under "default", useName therefore either switches to that name, or warns that those backups are ignored.
 func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, saves bool) {
 	if o.HasCluster(c) {
 		return
@@ -50,8 +51,9 @@ func (o *Store) dropName(c *cmdline.Call, why string) {
 	o.Settings.Cluster = nil
 }
 
-// meansUnnamed reports whether a command probably means the backups under the default name. That is the case if an argument is
-// the ID of such a backup, or if such a backup has a cluster ID that no backup under the configured name has.
+// meansUnnamed reports whether the user probably wants the backups stored under the cluster name "default", instead of
+// those under the configured name. One sign is that an argument is the ID of a backup under "default". The other sign is
+// that a backup under "default" has a cluster ID that does not occur under the configured name.
 func meansUnnamed(args []string, unnamed, named []snapshot.Listing) bool {
 	isArgument := func(l snapshot.Listing) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(l.ID, arg) })
@@ -93,7 +95,8 @@ func (o *Store) index(ctx context.Context, c *cmdline.Call, urls []string, name 
 	return all
 }
 
-// keepApart drops the cluster name of the default configuration if the data directories belong to a different cluster.
+// keepApart handles a cluster name that comes from the default configuration file. If the data directories belong to a
+// different cluster than the newest backup under that name, keepApart switches to the cluster name "default".
 func (s *Salvage) keepApart(o *Store) {
 	isImplied := o.isNamed && o.Settings.IsDefault && o.Cluster != DefaultName
 	if !isImplied || s.Newest == nil || len(s.Members) == 0 {

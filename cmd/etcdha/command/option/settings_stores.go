@@ -133,7 +133,8 @@ func (s Settings) usableIdentities(c *cmdline.Call, files []string) []string {
 		}
 
 		err := new(seal.Identities).AddFile(name, func(string) ([]byte, error) { return nil, errors.New("needs a passphrase") })
-		_ = s.tolerate(c, err) // only logs a warning here
+		// The configuration file is optional here, so tolerate only logs a warning and returns nil.
+		_ = s.tolerate(c, err)
 		return err == nil
 	})
 }
@@ -183,7 +184,8 @@ func (o *Store) Secrets(rawURL string) map[string]string {
 func (o *Store) credentialsFor(rawURL string) *config.Store {
 	s := o.Settings
 	all := s.content.Stores
-	if s.Cluster != nil { // two clusters can have their own credentials for one store
+	// Search the selected cluster's stores first, because two clusters can use different credentials for the same store.
+	if s.Cluster != nil {
 		all = slices.Concat(s.Cluster.Stores, all)
 	}
 
@@ -215,9 +217,11 @@ func shellHasCredentials(rawURL string) bool {
 	return hasProfile || slices.ContainsFunc(kind.Credentials.Secrets, isExported)
 }
 
-// matches reports whether a given URL names a configured store. The URL may omit parameters, even the endpoint. However, if the
-// environment has credentials, the endpoints must match. Such credentials may be meant for another bucket of the same name, on
-// the provider's default endpoint.
+// matches reports whether a URL that the user gave refers to a store in the configuration file. The user's URL may omit
+// parameters, even the S3 endpoint.
+//
+// If the environment has credentials, the two endpoints must be the same. The user may then mean another bucket with the
+// same name, at the provider's default endpoint.
 func (o *Store) matches(given string, store config.Store) bool {
 	if kinds.IsDirectory(given) && store.IsDirectory() {
 		return SamePlace(given, store.URL) || sameDirectory(placeOf(given), placeOf(store.URL))
@@ -288,8 +292,8 @@ func readable(names []string) []string {
 	return filter(names, func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) == nil })
 }
 
-// MayName reports whether any given URL could name a configured store. A URL without an endpoint matches every
-// endpoint, because a pod can get the endpoint from its Secret.
+// MayName reports whether any store URL that the user gave could refer to the given store from the configuration file. A
+// URL that specifies no S3 endpoint matches a store at any endpoint, because a pod can get the endpoint from its Secret.
 func (o *Store) MayName(store config.Store) bool {
 	return slices.ContainsFunc(o.URLs.Value(), func(url string) bool { return o.matches(inherit(o.WithParams(url), store.URL), store) })
 }

@@ -26,18 +26,22 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Source has the flags of a command whose argument is a snapshot: a backup in the store or, for most commands, a file or an
-// object. The live cluster decides which lineage of backups is meant.
+// Source has the flags of a command whose argument is a snapshot. The snapshot can be a backup in the store. Most commands
+// also accept a file, or an object in a bucket. If the store has several series of backups (lineages), the command asks the
+// running cluster to find out which series is meant.
 type Source struct {
 	Store Store
 	Etcd  Connection
 
-	Standby  *replay.Standby // the standby copy in the target data directory, or nil
-	Restores bool            // set by a command that restores, or previews a restore; see checkNewest
-	Lenient  bool            // apply changes even if a HashKV check fails
-	Stores   *source.Stores  // nil until OpenStores is called
+	// Standby is the db that "restore follow" keeps up to date in the target data directory, or nil.
+	Standby *replay.Standby
 
-	live *snapshot.EtcdConfig // nil until the live cluster is asked
+	Restores bool           // set by a command that restores, or previews a restore; see checkNewest
+	Lenient  bool           // apply changes even if a HashKV check fails
+	Stores   *source.Stores // nil until OpenStores is called
+
+	// live caches the settings for connecting to the running cluster. It is nil until they are first needed.
+	live *snapshot.EtcdConfig
 }
 
 // FileOrID names the argument of a command with a [Source].
@@ -87,7 +91,8 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 		src, err := source.FromFile(arg, o.Store.identitiesToUnpack(ctx, c, arg), cmdline.Now)
 		return src, WithPermission(err)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
-		// This user cannot read the working directory, such as /root after runuser. Treat the argument as a backup ID.
+		// The argument has no directory part, and this user may not read the working directory. That happens in /root after
+		// runuser, for example. Treat the argument as a backup ID.
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, WithPermission(err)
 	case missingDir(arg) != "":
@@ -116,7 +121,8 @@ func WithPermission(err error) error {
 	return fail.WithHint(err, "snapshots and keys are usually readable only by their owner: run the command with sudo, or as that user")
 }
 
-// withLineages adds the command for each lineage to an error that asks the user to choose one.
+// withLineages extends an error that asks the user to choose between several series of backups (lineages). For each
+// lineage, it adds the command line that selects that lineage.
 func (o *Source) withLineages(c *cmdline.Call, arg string, err error) error {
 	several, asks := errors.AsType[*snapshot.LineagesError](err)
 	if !asks {
@@ -142,7 +148,9 @@ func linesForLineages(c *cmdline.Call, arg string, several *snapshot.LineagesErr
 	var lines []string
 	for _, b := range slices.Backward(several.Newest) {
 		line := Retype(c, b.ID)
-		if arg != snapshot.Latest { // only "latest" can be replaced by the newest backup's ID
+		// The argument "latest" can be replaced by the ID of the lineage's newest backup. Any other argument must stay, so
+		// select the lineage with --cluster instead.
+		if arg != snapshot.Latest {
 			line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
 		}
 		lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
@@ -164,8 +172,8 @@ func missingDir(file string) string {
 	return cmp.Or(missingDir(dir), dir)
 }
 
-// LiveTimeout limits a request to the live cluster. It is short because the cluster only helps to choose a lineage, and
-// does not answer in a disaster.
+// LiveTimeout limits a request to the running cluster. The answer only helps to choose which series of backups (lineage) to
+// use. The limit is short, because in a disaster the cluster does not answer at all.
 const LiveTimeout = 2 * time.Second
 
 // Live returns a function that asks the live cluster for its status. It returns nil if the cluster does not answer.
@@ -222,10 +230,12 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 	return *o.live, nil
 }
 
-// KubernetesBump returns a revision bump that exceeds every revision in the cluster's backups.
+// KubernetesBump returns the amount by which a restore should raise etcd's revision. The raised revision exceeds every
+// revision in the cluster's backups.
 //
-// If the same backup was restored before, the restored cluster may have reached higher revisions. etcdha knows those revisions
-// only if that cluster was backed up, so KubernetesBump logs a reminder for the user.
+// The same backup may have been restored before, and the cluster from that earlier restore may have reached even higher
+// revisions. etcdha knows those revisions only if that cluster was backed up, so KubernetesBump logs a reminder for the
+// user.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
 		c.Log.Info("if you have restored this file before, use a larger --bump-revision, so that revisions do not go backwards. "+

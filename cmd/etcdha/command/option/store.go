@@ -33,36 +33,54 @@ type Store struct {
 	Cluster    string // NAME or NAME/LINEAGE
 	Identities cli.StringSlice
 	VerifyKeys cli.StringSlice
-	Deleted    bool // also use backups that were deleted without a lock
 
-	Need          func(*cmdline.Call) Need // set by the command; nil means [NeedsStore]
-	IsArgument    bool                     // set by a command whose argument is a store
-	Deletes       bool                     // set by a command that removes backups without naming them
-	WritesIfTyped bool                     // set by a command that writes only to stores on its command line
-	NamesHosts    func() bool              // set by a command that can work on other hosts
-	Settings      Settings
+	// Deleted is the value of --deleted. It makes the command read deleted backups from old object versions, even backups
+	// that had no object lock.
+	Deleted bool
 
-	areConfigured  bool                         // URLs come from the configuration file
-	isNamed        bool                         // Cluster comes from the configuration file
-	mayLackKeys    bool                         // the configuration is ignored, or its key files are for another cluster or store
-	completed      map[string]string            // maps each given URL to that URL with the configured parameters
-	identitiesFrom string                       // the configuration file, if only Identities come from it
-	received       map[string]map[string]string // credentials sent by etcdha recover, by store URL
-	cacheDir       string                       // download cache chosen by etcdha recover
-	params         []*StoreParam
-	identities     *seal.Identities // cached, because a pipe can be read only once
+	Need       func(*cmdline.Call) Need // set by the command; nil means [NeedsStore]
+	IsArgument bool                     // set by a command whose argument is a store
+
+	// Deletes is set by a command that deletes backups which the user has not named one by one.
+	Deletes bool
+
+	WritesIfTyped bool // set by a command that writes only to stores on its command line
+
+	// NamesHosts is set by a command that can work on other hosts. It reports whether the user has named such hosts.
+	NamesHosts func() bool
+
+	Settings Settings
+
+	areConfigured bool // URLs come from the configuration file
+	isNamed       bool // Cluster comes from the configuration file
+
+	// mayLackKeys is true if the configuration file may have encryption keys that this command does not use. Either the
+	// file was ignored, or its keys are for another cluster or store.
+	mayLackKeys bool
+
+	completed map[string]string // maps each given URL to that URL with the configured parameters
+
+	// identitiesFrom is the path of the configuration file. It is set only if the command takes its private keys, and
+	// nothing else, from that file.
+	identitiesFrom string
+
+	received   map[string]map[string]string // credentials sent by etcdha recover, by store URL
+	cacheDir   string                       // download cache chosen by etcdha recover
+	params     []*StoreParam
+	identities *seal.Identities // cached, because a pipe can be read only once
 }
 
 // Flags returns --store, --cluster, --identity, --verify-key, and the flags for the URL parameters of all kinds of store.
 func (o *Store) Flags() []cli.Flag { return o.FlagsFor("`URL` or directory of the backups") }
 
-// FlagsFor is like [Store.Flags], with a custom help text for --store. --store can be repeated even in a command that uses one
-// store. [Store.KeepOne] can then refuse a second store.
+// FlagsFor is like [Store.Flags], but takes a custom help text for --store. The --store flag always accepts several values,
+// even in a command that uses only one store. This lets [Store.KeepOne] notice a second store and refuse it.
 func (o *Store) FlagsFor(usage string) []cli.Flag {
 	return append(slices.Insert(o.PlaceFlags(usage), 2, o.KeyFlags()...), markerOf(options{store: o}))
 }
 
-// PlaceFlags is like [Store.FlagsFor], but omits --identity and --verify-key. The configuration file does not fill in its flags.
+// PlaceFlags is like [Store.FlagsFor], but omits --identity and --verify-key. Also, the flags that PlaceFlags returns never
+// get their values from the configuration file.
 func (o *Store) PlaceFlags(usage string) []cli.Flag {
 	flags := []cli.Flag{
 		&cli.StringSliceFlag{
@@ -165,8 +183,9 @@ func (o *Store) OpenCatalog(ctx context.Context, c *cmdline.Call, rawURL string)
 	return catalog, err
 }
 
-// findCluster selects the store's only cluster if --cluster is not set, and the default name has no backups. Commands
-// that delete backups must not use it.
+// findCluster picks a cluster name if the user has not set --cluster. If the store has no backups under the default name,
+// and holds the backups of exactly one cluster, findCluster selects that cluster. Commands that delete backups must not
+// call findCluster.
 func (o *Store) findCluster(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	if o.HasCluster(c) {
 		return nil
@@ -177,7 +196,7 @@ func (o *Store) findCluster(ctx context.Context, c *cmdline.Call, catalog *snaps
 		return err
 	}
 
-	// Keep the default name if the credentials cannot list the whole store.
+	// If listing the clusters fails, keep the default cluster name. The credentials may not allow listing the whole store.
 	if clusters, err := catalog.Clusters(ctx); err == nil && len(clusters) == 1 {
 		c.Log.Info("using the only cluster in the store", "cluster", clusters[0])
 		catalog.Cluster = clusters[0]
@@ -220,7 +239,9 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
-		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // an older etcdha may have created this directory from a mistyped URL
+		// An older version of etcdha may have taken a mistyped S3 URL for a path, and created a local directory with that
+		// name.
+		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) {
 			c.Log.Warn("this store is a local directory, not a bucket, because it does not begin with s3://; "+
 				"for a bucket, use s3://bucket/prefix", "store", store.String())
 		}
@@ -277,7 +298,8 @@ func (o *Store) RepeatFor(c *cmdline.Call, rawURLs ...string) (s string) {
 	return s + c.Repeat("config", "cluster", "identity", "verify-key")
 }
 
-// MissingIdentity returns the flag that a command needs to read one of the backups, if no identity is set.
+// MissingIdentity returns " --identity FILE", for use in a suggested command, if one of the backups is encrypted and no
+// private key is set. Otherwise, it returns "".
 func (o *Store) MissingIdentity(backups ...*snapshot.Backup) string {
 	if len(o.Identities.Value()) == 0 && slices.ContainsFunc(backups, func(b *snapshot.Backup) bool { return b.Encryption != nil }) {
 		return " --identity FILE"

@@ -178,7 +178,8 @@ func CheckStoreParams(c *cli.Context) error {
 		for _, name := range p.names() {
 			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(stringValues(c), func(text string) bool {
 				kind, _, _ := kinds.Find(text)
-				return kind.Scheme == p.Kind.Scheme || strings.HasPrefix(text, p.Kind.Scheme+"://") // an object's key may not parse as a URL
+				// Also compare the prefix, because an object's key can keep the argument from parsing as a URL.
+				return kind.Scheme == p.Kind.Scheme || strings.HasPrefix(text, p.Kind.Scheme+"://")
 			}) {
 				return fail.WithHint(fail.Usagef("--%s needs a store on %s, but no such store was given", name, p.Kind.Name),
 					"omit the flag, or give a store such as %s", p.Kind.Example)

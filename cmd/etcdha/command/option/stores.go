@@ -16,8 +16,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// OpenAll opens all stores for a command that deletes nothing; see [Store.FindBackups]. It fails only if no store can be opened.
-// The duration limits each request to a store; see [source.Stores.Limit].
+// OpenAll opens all stores, and prepares each for reading with [Store.FindBackups]. It is only for commands that delete
+// nothing. It fails only if no store can be opened. The parameter "limit" is the timeout for each request to a store; see
+// [source.Stores.Limit].
 func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duration) (*source.Stores, error) {
 	if err := o.CheckGiven(); err != nil {
 		return nil, err

@@ -62,8 +62,8 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 	return w.Save(ctx, s, EndpointsOf(cluster))
 }
 
-// Save calls [snapshot.Save], and adds the host files and etcdha's installation. endpoints are the client URLs of
-// s.Member's cluster.
+// Save calls [snapshot.Save]. It adds files from this host to the backup, and also the daemon's configuration and secrets.
+// The parameter "endpoints" lists the client URLs of the cluster that s.Member belongs to.
 func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []string) (*snapshot.Saved, error) {
 	if !w.areTyped && (len(s.Catalogs) == 0 || s.Seal.Recipients == nil) {
 		return snapshot.Save(ctx, s)
@@ -83,8 +83,8 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 		return nil, fmt.Errorf("--with-files: %w", filesErr)
 	}
 
-	// Encrypting the installation can fail if the command uses other recipients than the configuration file. The backup is then
-	// saved without it.
+	// Add an encrypted copy of the daemon's configuration and secrets to the backup. This can fail if the command encrypts
+	// to different public keys than the configuration file does. The backup is then saved without that copy.
 	s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients)
 	if err != nil {
 		s.Log.Debug("the backup does not include the configuration and its secrets", "error", err)
