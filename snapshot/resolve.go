@@ -126,8 +126,9 @@ func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search)
 		}
 	}
 
-	// Compare with the time in the backup's id, which is in whole seconds. Users copy a backup's time without the fraction of a
-	// second. The exact start time would be later than the copied time, and the backup would not match.
+	// For "@TIME", drop the backups that started after TIME. Take each start time from the backup's id, which has whole
+	// seconds, because users copy a backup's time without the fraction of a second. The exact start time would be slightly
+	// later than the copied TIME, and the intended backup would be dropped.
 	if !until.IsZero() {
 		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.began().After(until) })
 	}

@@ -27,8 +27,9 @@ func (c *Catalog) AddRunbook(ctx context.Context, b *Backup, markdown []byte) er
 	return nil
 }
 
-// Runbook returns the newest runbook in the store, or [storage.ErrNotExist]. It skips misdated backups. It also skips
-// suspicious backups, whose runbooks would restore a cluster without its data.
+// Runbook returns the newest recovery guide that is stored with a backup, or [storage.ErrNotExist]. It skips backups that
+// are wrongly dated in the future. It also skips backups that seem to have lost data, because following their guides would
+// restore a cluster without its data.
 func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 	all, err := c.entries(ctx, c.prefix())
 	if err != nil {

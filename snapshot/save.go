@@ -44,12 +44,13 @@ type SaveOptions struct {
 	// Missing describes in words which revisions a salvaged snapshot lacks. Setting it implies Emergency.
 	Missing string
 
-	// Lineage is a fallback for the lineage of the new backup. It is used only if the cluster continues no backup in any of the
-	// stores. If it is "", a new lineage starts in that case.
+	// Lineage is the lineage (the name of an unbroken cluster history) to use if the new backup matches no existing lineage
+	// in any of the stores. If Lineage is "", such a backup starts a new lineage.
 	Lineage string
 
-	// NewLineage forces a new lineage and marks the backup as suspicious. Set it if the cluster continues its last
-	// backup, but has lost revisions written after that backup.
+	// NewLineage makes the backup start a new lineage (cluster history), and marks the backup as suspected of data loss.
+	// Set it if the cluster still has all data of its last backup, but has lost revisions that were written after that
+	// backup.
 	NewLineage bool
 
 	SpoolDir     string        // defaults to the temporary directory; unused if File is set
@@ -75,7 +76,8 @@ func (o *SaveOptions) checkAndSetDefaults() error {
 	if o.File == "" && o.Out == nil && len(o.Catalogs) == 0 {
 		return fail.WithHint(fail.Usagef("nowhere to save to"), "give a FILE, or --store, or both")
 	}
-	for _, c := range o.Catalogs { // no listing would find a backup under an invalid cluster name
+	// Reject invalid cluster names, because a backup stored under such a name would never appear in a list of backups.
+	for _, c := range o.Catalogs {
 		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
 			return fail.Usagef("a backup needs a store and a cluster name; the name must be a valid directory name without slashes, got %q",
 				c.Cluster)
@@ -176,7 +178,7 @@ type save struct {
 	checksum *xxhash.Digest // see startChecksum
 	verified *Verification
 	live     liveResult
-	since    time.Time // when the history of the snapshot begins; zero if it is not known
+	since    time.Time // time of the oldest revision that the snapshot has not compacted; zero if unknown
 }
 
 // prepare checks everything that can be checked before the stream begins.

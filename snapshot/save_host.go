@@ -38,8 +38,8 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	return s.upload(ctx, s.stream)
 }
 
-// takeCopy copies the member's db file to the spool and then starts the uploads. Starting them earlier would slow down the
-// copying, and writes to etcd may be blocked until the copying ends.
+// takeCopy copies the member's db file to the spool, and starts the uploads only when the copy is complete. Uploads that
+// ran during the copying would slow it down. The copying must be fast, because writes to etcd may be blocked until it ends.
 func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	c := &hostCopy{checksum: s.startChecksum()}
 	defer c.stop()
@@ -48,16 +48,18 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	}
 	s.received = &c.streamSummary
 
-	// If the member has no leader, checkOwnsFiles cannot prove that the db file belongs to it. Compare the copy with the
-	// member's HashKV instead. Hashing blocks writes, but that does no harm here, because a member without a leader accepts no
-	// writes.
+	// If the member has no leader, checkOwnsFiles cannot prove that the db file on this host is this member's file. To get
+	// that proof, compare the HashKV of the copied file with the HashKV that the member reports. A member blocks writes
+	// while it hashes, but that does no harm here: a member without a leader accepts no writes anyway.
 	leaderless := s.Member.Status.Leader == 0
 	if leaderless {
 		s.LiveHash = LiveOn
 	}
 
 	return s.upload(ctx, func(ctx context.Context) error {
-		if err := s.verify(ctx); err != nil { // verify needs no digest, so it can run while the copy is still being hashed
+		// The SHA-256 of the copied db file may still be computed in the background. s.verify does not need that hash, so
+		// it can already run.
+		if err := s.verify(ctx); err != nil {
 			return err
 		}
 		if err := c.appendTrailer(); err != nil {

@@ -17,28 +17,37 @@ import (
 
 // ancestry describes how a new backup relates to the earlier backups in one store.
 type ancestry struct {
-	lineage     string   // the lineage of the new backup; "" if it starts a new lineage
-	lastTrusted *Backup  // the newest trusted backup, preferably with the same cluster id; may be nil
-	hasLostData bool     // the cluster continues a suspicious lineage
-	damaged     *Problem // an unreadable backup that is newer than all readable backups, or nil
-	readErr     error    // the error if the store failed to return a manifest
-	search      *ownerSearch
-	origin      Origin // the Origin for the new backup's manifest
+	lineage string // the lineage of the new backup; "" if it starts a new lineage
+
+	// lastTrusted is the newest backup that is not suspected of data loss, or nil. Backups with the same cluster id as the
+	// new backup are preferred.
+	lastTrusted *Backup
+
+	// hasLostData is true if the cluster continues a lineage (an unbroken history) whose backups seem to have lost data.
+	hasLostData bool
+
+	damaged *Problem // an unreadable backup that is newer than all readable backups, or nil
+	readErr error    // the error if the store failed to return a manifest
+	search  *ownerSearch
+	origin  Origin // the Origin for the new backup's manifest
 }
 
-// readAncestry determines which stored backups the cluster with status s continues. An emergency backup joins the
-// cluster's newest lineage, even if the surviving member is behind the last backup.
+// readAncestry determines which lineage (unbroken history) of stored backups a new backup of member m belongs to. s is the
+// member's status. If the new backup is an emergency backup, it joins the cluster's newest lineage, even if m is behind the
+// last backup of that lineage.
 func (c *Catalog) readAncestry(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p ancestry, err error) {
 	everything := *c
 	everything.Lineage = ""
-	everything.VerifyKeys = nil // unsigned backups belong to a lineage, too
+	// Do not check signatures here, because unsigned backups also count when the lineage is determined.
+	everything.VerifyKeys = nil
 
 	p.search = &ownerSearch{Catalog: everything, member: m, status: s}
 	err = p.search.decide(ctx)
 	listed := p.search.listed
 	recent := p.search.latest
 	problems := p.search.problems
-	if err == nil && len(recent) == 0 && len(problems) > 0 { // find out whether the whole store is failing
+	// If no recent backup was readable, try to read all backups. This shows whether the whole store is failing.
+	if err == nil && len(recent) == 0 && len(problems) > 0 {
 		_, _, err = everything.readAll(ctx, listed)
 	}
 	if err != nil {
@@ -68,9 +77,11 @@ func (c *Catalog) readAncestry(ctx context.Context, m *Member, s *pb.StatusRespo
 	return p, nil
 }
 
-// isIgnorable reports whether a save can continue the given lineage although the backup p is unreadable. It can in two cases:
-//   - The backup was pruned in the meantime.
-//   - The store failed to return the backup, but the backup is in the given lineage and the cluster has reached its revision.
+// isIgnorable reports whether a new backup may join the given lineage although an earlier backup, described by p, is
+// unreadable. s is the status of the live cluster. The result is true in two cases:
+//   - The earlier backup was pruned in the meantime.
+//   - A failure of the store made the earlier backup unreadable, but that backup is in the given lineage, and the cluster
+//     has reached that backup's revision.
 func (p Problem) isIgnorable(lineage string, s *pb.StatusResponse) bool {
 	pruned := errors.Is(p.Err, storage.ErrNotExist)
 	isReached := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
@@ -91,13 +102,16 @@ func storeFailure(problems []Problem) error {
 	return nil
 }
 
-// findAncestry calls readAncestry for the save's member, and logs why a new lineage starts. If no lineage was found and the store
-// failed to return a manifest, it returns an error instead of starting a new lineage. An emergency backup is exempt from this
-// rule.
+// findAncestry calls readAncestry for the member that is being backed up. If the backup starts a new lineage (cluster
+// history), findAncestry logs why.
+//
+// If no existing lineage matches and the store failed to return a manifest, findAncestry returns the store's error instead
+// of starting a new lineage. For an emergency backup, it ignores that error.
 func (s *save) findAncestry(ctx context.Context, c *Catalog) (ancestry, error) {
 	p, err := c.readAncestry(ctx, s.Member, s.Member.Status, s.Emergency)
 	leavesLineage := err == nil && p.lineage == "" && p.lastTrusted != nil
-	// Retry with a fresh status, because a concurrent save may have stored a backup since the status was read.
+	// The cluster seems to continue none of the stored backups. The cause may be an outdated member status: a concurrent
+	// save may have stored a backup after the status was read. So check again with a fresh status.
 	if leavesLineage && s.Member.client != nil {
 		if status, statusErr := s.Member.status(ctx); statusErr == nil {
 			p, err = c.readAncestry(ctx, s.Member, status, s.Emergency)
@@ -139,13 +153,15 @@ func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool
 		return false
 	}
 
-	// The status may be older than the change log, so confirm with a linearizable read.
+	// The member's status may have been read before the newest changes were logged. Confirm with a linearizable read that
+	// the cluster really is behind the change log.
 	resp, err := s.Member.client.Get(ctx, "\x00")
 	return err == nil && resp.Header.Revision < last
 }
 
-// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new
-// lineage: its raft index is unknown, so etcdha cannot tell whether the cluster continues that backup.
+// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. If there is one, the next
+// backup must start a new lineage (cluster history). The raft index of the unreadable backup is unknown, so etcdha cannot
+// tell whether the cluster still has the history that this backup belongs to.
 func newerProblem(problems []Problem, newest *Backup) *Problem {
 	for _, p := range problems {
 		if at, ok := idTime(p.ID); ok && (newest == nil || at.After(newest.Started)) {

@@ -39,8 +39,9 @@ type target struct {
 // errAllStoresFailed ends the stream after every store has failed.
 var errAllStoresFailed = errors.New("every store has failed")
 
-// openTargets chooses the id of the backup, and its lineage in each store. If a store does not respond, its target is marked as
-// failed. openTargets returns an error for this only if all targets have failed.
+// openTargets chooses the id of the new backup, and creates a target (the state of the save for one store) for each store.
+// It also chooses the backup's lineage in each store. A store that does not respond is marked as failed in its target. Such
+// failures make openTargets return an error only if all stores have failed.
 func (s *save) openTargets(ctx context.Context) error {
 	if len(s.Catalogs) == 0 {
 		return nil
@@ -105,8 +106,9 @@ func (s *save) openTargets(ctx context.Context) error {
 	return nil
 }
 
-// beginLineages assigns a lineage to each target that has none. It uses the lineage of another target, or else the
-// lineage from the options, or else a new lineage.
+// beginLineages chooses the new backup's lineage (cluster history) for each store in which no existing lineage matched. It
+// prefers a lineage that matched in another store, then [SaveOptions.Lineage]. If there is neither, it creates a new
+// lineage.
 func (s *save) beginLineages(status *pb.StatusResponse) error {
 	lineage := s.Lineage
 	for _, t := range s.targets {
@@ -238,7 +240,8 @@ func (s *save) renewTargets() {
 		case <-t.ended:
 		case <-ctx.Done():
 			select {
-			case <-t.ended: // the upload has ended too, so ignore the timeout
+			case <-t.ended:
+				// The upload has ended at the same time as the timeout, so do not report the timeout.
 			default:
 				s.targets[i].Err = errNotEnded
 			}
@@ -319,8 +322,9 @@ func (s *sealedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readBack checks that the store returns the uploaded bytes. If the backup can be decrypted, it also verifies the
-// decoded snapshot with the given snapshotCheck. This detects a spool that changed between hashing and uploading.
+// readBack downloads backup b, and checks that the store returns the bytes that were uploaded. If b can be decrypted,
+// readBack also decodes it, and verifies the resulting snapshot with the parameter named plain. This second check detects
+// that the temporary snapshot file changed after it was hashed and before it was uploaded.
 func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
@@ -338,7 +342,9 @@ func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) 
 	defer stored.Close()
 
 	err = quiet.decode(ctx, b, stored, io.Discard, plain)
-	if errors.Is(err, seal.ErrNoIdentity) { // no identity matches, but decode has verified the stored bytes
+	if errors.Is(err, seal.ErrNoIdentity) {
+		// None of the private keys can decrypt the backup. This is not a failure, because decode has still verified the
+		// encrypted bytes.
 		return sealed, nil
 	}
 	return opened, err
@@ -357,8 +363,9 @@ func (c *Catalog) commit(ctx context.Context, b *Backup, key ed25519.PrivateKey)
 	return c.putManifest(ctx, b, data, ed25519.Sign(key, data))
 }
 
-// putManifest stores the signature, if any, and then the manifest. It calls MayAct right before storing the manifest.
-// Afterward, it checks that no prune has removed the data.
+// putManifest stores the manifest's signature, if there is one, and then the manifest. Right before it stores the manifest,
+// it calls the hook [Catalog.MayAct], which can cancel the save. Afterward, it checks that a concurrent prune has not
+// mistaken the backup's uploaded snapshot for an abandoned upload and removed it.
 func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signature []byte) error {
 	if signature != nil {
 		if err := c.putAndCheck(ctx, path.Join(b.prefix, signatureName), signature); err != nil {

@@ -30,7 +30,7 @@ type Spool struct {
 
 	output   *atomicfile.File // the output file that backs the spool; nil for a temporary spool
 	flushing sync.WaitGroup   // tracks the goroutines of startFlush
-	flushErr [2]error         // the errors of the flush and drain goroutines
+	flushErr [2]error         // errors of the two goroutines that run Spool.flush and Spool.drain
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced to wake waiting readers
@@ -56,8 +56,9 @@ func NewSpool(dir string) (*Spool, error) {
 
 // NewSpoolFor is like [NewSpool], but fails unless the disk has space for size bytes.
 //
-// On a disk that holds etcd's data, NewSpoolFor and later writes fail rather than use the space reserved for etcd. A
-// spool smaller than a sixteenth of the free space is exempt from this rule.
+// If the disk also holds etcd's data, part of its free space is reserved for etcd. NewSpoolFor and later writes to the
+// spool fail if they would need that part. A spool that is smaller than a sixteenth of the free space may use the reserved
+// part.
 func NewSpoolFor(ctx context.Context, dir string, size int64) (*Spool, error) {
 	ctx = diskspace.Temporary(ctx)
 	dir = cmp.Or(dir, os.TempDir())

@@ -39,7 +39,8 @@ func (s *Spool) flush(due chan<- struct{}) error {
 		if (off+atomicfile.PacedSize)%drainSize == 0 {
 			select {
 			case due <- struct{}{}:
-			default: // a drain is already pending
+			default:
+				// An earlier request to write out the disk's cache is still waiting in the channel.
 			}
 		}
 	}

@@ -110,8 +110,8 @@ func (t *streamHasher) check(size int64) error {
 	return nil
 }
 
-// dbPageMultiple is a divisor of every db page size. A stream's size modulo this value shows whether it has a trailer;
-// see [dbfile.DigestSize].
+// dbPageMultiple is a divisor of every db page size, and therefore of every db size. If dividing the size of a snapshot
+// stream by this value leaves the remainder [dbfile.DigestSize], the stream ends with a SHA-256 trailer.
 const dbPageMultiple = 512
 
 // streamHasher computes the SHA-256 of a snapshot stream, excluding the last 32 bytes, which are the digest trailer.
@@ -123,7 +123,8 @@ type streamHasher struct {
 func newStreamHasher() *streamHasher { return &streamHasher{sum: sha256.New()} }
 
 func (t *streamHasher) Write(p []byte) (int, error) {
-	before := max(0, len(t.last)+len(p)-sha256.Size) // the number of bytes that cannot be part of the trailer
+	// The last 32 bytes seen so far may turn out to be the trailer. Count the bytes before them, which can be hashed now.
+	before := max(0, len(t.last)+len(p)-sha256.Size)
 	old := min(before, len(t.last))
 	_, _ = t.sum.Write(t.last[:old]) // a hash never fails
 	_, _ = t.sum.Write(p[:before-old])

@@ -12,8 +12,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// acceptSuffix is the name suffix of a record that accepts a suspicious backup. The record has the same directory and
-// fields as a hold, but does not prevent pruning.
+// acceptSuffix ends the name of a marker file that says that a user has accepted a backup despite signs of data loss. The
+// marker is stored in the same directory, and has the same fields, as a [Hold]. Unlike a hold, it does not protect the
+// backup from pruning.
 const acceptSuffix = "-accept.json"
 
 // minKeysForLoss is the smallest key count at which losing half of the keys is suspicious. Smaller data sets can halve
@@ -68,22 +69,23 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 	return append([]*Backup{found.Backup}, found.Later()...), nil
 }
 
-// minBump is the threshold for detecting a restore with a revision bump: the revision must have grown by at least this much
-// since a backup. No workload writes this many revisions between two backups.
+// minBump is used to recognize a restore that has bumped the revision, that is, raised it far ahead. Such a restore is
+// assumed if the revision has grown by at least minBump since a backup. No workload writes this many revisions between two
+// backups.
 //
-// A Kubernetes restore adds twice this amount. The threshold is lower because the restore may have started from an older
-// backup, which has a lower revision.
+// A restore of Kubernetes raises the revision by twice minBump. The threshold is lower than that, because the restore may
+// have started from an older backup, which has a lower revision.
 const minBump = 500_000_000
 
-// suspicion returns why the new backup m may lack the data of its cluster, or "". It compares m with the newest trusted backup,
-// given in the parameter named before, which may be nil. The parameter named lost is true if the cluster continues a lineage of
-// suspicious backups.
+// suspicion returns why the new backup m seems to have lost data, or "" if it does not. It compares m with the newest
+// trusted backup, which is the parameter named before and may be nil. The parameter named lost is true if the cluster
+// continues a lineage (unbroken history) whose backups already seem to have lost data.
 //
-// If both backups are in the same lineage, the revision cannot have decreased. The loss of most keys is then suspicious only in
-// a Kubernetes cluster.
+// If both backups are in the same lineage, the revision cannot have decreased. If most keys have disappeared within a
+// lineage, this counts as data loss only in a Kubernetes cluster.
 //
-// If m is in a new lineage, the cluster was either restored or bootstrapped on empty disks. A bumped revision shows that it was
-// restored on purpose, so m is not suspicious even if it has few keys.
+// If m is in a new lineage, the cluster was either restored or bootstrapped on empty disks. A revision that has jumped far
+// ahead (see minBump) shows a deliberate restore. In that case, m is not suspected even if it has few keys.
 func suspicion(m *Manifest, before *Backup, lost bool) string {
 	if before == nil {
 		return ""
@@ -113,15 +115,16 @@ func (m *Manifest) lacksKubeSystemOf(earlier *Manifest) bool {
 	return earlier.KubeSystem && !m.KubeSystem && m.Events != nil
 }
 
-// WasBootstrappedSince reports whether the cluster was bootstrapped again, or its disks were reverted, since an earlier
-// backup. This is the case if the lineage changed without a restore. A restored cluster is recognized by having more
-// revisions than raft entries.
+// WasBootstrappedSince reports whether, between the earlier backup and b, the cluster was bootstrapped again or had its
+// disks rolled back. It assumes so if the two backups belong to different lineages (cluster histories), and no restore
+// explains the difference. A restore is recognized by b's revision being higher than b's raft index.
 func (b *Backup) WasBootstrappedSince(earlier *Backup) bool {
 	return b.Cluster.Lineage != earlier.Cluster.Lineage && b.Revision <= int64(b.RaftIndex)
 }
 
-// HasLostKubernetes reports whether a cluster was bootstrapped again since an earlier backup of Kubernetes, or has lost the
-// namespace kube-system. It returns false if earlier is nil.
+// HasLostKubernetes reports whether the cluster lost its Kubernetes data between the earlier backup and b. This is the case
+// if the cluster was bootstrapped again, or if the namespace kube-system has disappeared. It returns false if the earlier
+// backup is nil or holds no Kubernetes data.
 func (b *Backup) HasLostKubernetes(earlier *Backup) bool {
 	if earlier == nil || !earlier.Values.HasKubernetes() {
 		return false
@@ -175,8 +178,9 @@ func onlySuspicious(backups []*Backup) []*Backup {
 	return slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return b.Kind != KindOrdinary || b.Trusted() })
 }
 
-// WarnOfSuspicious logs a warning if the search for ref has skipped suspicious backups. The parameter named found is the backup
-// that was chosen instead. The parameter named later holds the backups that are newer than the chosen backup, sorted by time.
+// WarnOfSuspicious logs a warning if resolving a backup reference, such as "latest", has skipped backups that seem to have
+// lost data. Its arguments are the reference, the backup that was chosen, and all backups newer than the chosen one, sorted
+// by time.
 func (c *Catalog) WarnOfSuspicious(ref string, found *Backup, later []*Backup) {
 	passed := onlySuspicious(later)
 	if c.Log == nil || len(passed) == 0 {

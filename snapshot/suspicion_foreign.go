@@ -1,10 +1,12 @@
 package snapshot
 
-// ForeignSuspicion returns why a snapshot taken by another tool may lack the data of its cluster, or "". The second argument
-// describes the last trusted snapshot. Both manifests need only ID, Revision, TotalKeys and Events.
+// ForeignSuspicion returns why a snapshot taken by another tool seems to have lost data, or "" if it does not. The first
+// argument describes that snapshot, and the second describes the last trusted snapshot. In both, only ID, Revision,
+// TotalKeys and Events need to be set.
 //
-// Such a snapshot has no lineage, so it is treated as the first backup of a new lineage. A slightly lower revision is
-// not suspicious, because snapshots from several members arrive in any order.
+// Other tools do not record a lineage (which unbroken cluster history a snapshot belongs to), so the snapshot is judged
+// like the first backup of a new lineage. However, a slightly lower revision than before is not taken as data loss, because
+// snapshots from several members arrive in any order.
 func ForeignSuspicion(m, before Manifest) string {
 	if 2*m.Revision >= before.Revision && !hasLostMostKeys(&m, &before) {
 		return ""

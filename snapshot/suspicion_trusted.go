@@ -7,8 +7,9 @@ import (
 	"strconv"
 )
 
-// NewestSuspicious returns the newest ordinary backup if it is suspicious, and nil otherwise. It ignores trusted
-// backups dated far in the future. backups is a result of [Catalog.List].
+// NewestSuspicious looks at the newest backup that is not an emergency backup. It returns that backup if it is suspicious
+// (seems to have lost data), and nil otherwise. A backup that is dated far in the future and is not suspicious does not
+// count as the newest. The argument is a result of [Catalog.List].
 func (c *Catalog) NewestSuspicious(backups []*Backup) *Backup {
 	isOutOfOrder := func(b *Backup) bool { return b.Trusted() && c.IsFarFuture(b.Started) }
 	return lastSuspicious(slices.DeleteFunc(slices.Clone(backups), isOutOfOrder))
@@ -43,7 +44,8 @@ func (c *Catalog) findTrusted(ctx context.Context, listed []Listing, recent []*B
 
 	found, _ := c.newest(ctx, listed, searchFilter{}) // store failures are also recorded in found.problems
 
-	// If all trusted backups are misdated, ignore the clock. They still show what data the cluster had.
+	// If the search skipped every trusted backup because it is dated in the future, search again without checking dates.
+	// Even a backup with a wrong date shows what data the cluster had.
 	isMisdated := func(p Passed) bool { return errors.Is(p.Reason, ErrMisdated) }
 	if found.Backup == nil && slices.ContainsFunc(found.Passed, isMisdated) {
 		withoutClock := *c

@@ -58,7 +58,8 @@ func (c *Catalog) VerifyBackup(ctx context.Context, b *Backup, spoolDir string, 
 	return v, spool, nil
 }
 
-// checkRecords verifies the reports and holds of a backup. No other check would detect damage to them.
+// checkRecords verifies two kinds of small file that are stored with a backup: reports, which hold the results of earlier
+// verifications, and holds, which protect the backup from pruning. No other check would detect damage to these files.
 func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	if len(b.reports)+len(b.holds) == 0 {
 		return nil, nil
@@ -83,8 +84,8 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	return Checks{check}, nil
 }
 
-// readRecord returns the bytes of a report or a hold. If they are damaged, the error is
-// [fail.ErrVerification].
+// readRecord returns the content of a small file that is stored with backup b: a verification report or a [Hold]. If the
+// file is damaged, the error is [fail.ErrVerification].
 func (c *Catalog) readRecord(ctx context.Context, b *Backup, key string) ([]byte, error) {
 	data, err := c.readSmall(ctx, key)
 	if err != nil {

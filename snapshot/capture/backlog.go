@@ -28,14 +28,16 @@ type traffic struct {
 	// sizeInUse is the used size of the member's db when the log was last up to date, or 0 if unknown.
 	sizeInUse int64
 
-	// oversized is the revision after which a watch response exceeded maxReply, or 0 if none did.
+	// oversized records where a watch failed because a response was larger than maxReply. It is the last revision before
+	// that response, or 0 if no response was too large.
 	oversized int64
 }
 
-// backlogBytes estimates the size of the member's newest revisions, which etcd does not report.
+// backlogBytes estimates the total size in bytes of the given number of newest revisions, because etcd does not report this
+// size. sizeBefore and sizeNow are the db's sizes before and after those revisions.
 //
-// It takes the larger of two estimates. The growth of the db reveals a burst of writes. The mean size of earlier
-// revisions accounts for steady traffic, under which compactions keep the db from growing.
+// It takes the larger of two estimates. The first is the growth of the db, which reveals a burst of writes. The second is
+// based on the mean size of earlier revisions. It is needed for steady traffic, where compactions keep the db from growing.
 func (t traffic) backlogBytes(revisions, sizeBefore, sizeNow int64) int64 {
 	usual := revisions * (t.bytes / max(t.revisions, 1))
 	return min(max(sizeNow-sizeBefore, usual), sizeNow, revisions*maxRevisionBytes)
@@ -55,7 +57,8 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 	isLarge := func() bool {
 		before := s.traffic.sizeInUse
 		if before == 0 || s.start.after == saved {
-			// Estimate the db size at the start revision by interpolating between the backup and now.
+			// The db size at revision s.start.after is needed. Estimate it by linear interpolation between the db size in
+			// the base backup and the current db size.
 			logged := float64(max(s.start.after-saved, 0)) / float64(max(s.head-saved, 1))
 			before = base.SizeInUse + int64(logged*float64(status.DbSizeInUse-base.SizeInUse))
 		}
@@ -68,8 +71,9 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 		s.start = start{after: saved}
 	}
 
-	// Do not ask for another backup right after a successful backup. Right after a failed backup, ask again only if the backlog
-	// has too many bytes. If it merely has too many revisions, read it from the member.
+	// Request a backup if the backlog has too many revisions or too many bytes, with two exceptions. If a backup has just
+	// succeeded, never request another. If a backup has just failed, request another only for a backlog with too many
+	// bytes. When no backup is requested, the member sends the backlog.
 	needsBackup := isLong() && !s.justSaved
 	if needsBackup || isLarge() && !s.justRenewed {
 		return &backupNeeded{reason: fmt.Sprintf("catching up on %d revisions since revision %d would slow down the member",

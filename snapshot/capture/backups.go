@@ -24,7 +24,8 @@ func (c *capture) catalogOf(lineage string) *snapshot.Catalog {
 
 // findBase returns the newest backup of the cluster's lineage. The error may be a *backupNeeded.
 func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
-	// Try twice. A backup that finishes after the member's status was read can appear to belong to another lineage.
+	// Try twice, because the first result can be wrong. If a backup finishes after the member's status was read, the backup
+	// can seem to belong to another history of the cluster (another lineage).
 	for range 2 {
 		own, err := s.findOwnership(ctx)
 		if err != nil {
@@ -71,9 +72,11 @@ func (s *session) findOwnership(ctx context.Context) (*snapshot.Ownership, error
 	return s.Catalog.Whose(ctx, m, nil)
 }
 
-// checkSharedName returns a *backupNeeded if another cluster saves backups under the same name, and no backup records this yet.
-// It does not repeat the request until the cluster has a newer backup. Otherwise, backups that keep failing would keep changes
-// from being captured.
+// checkSharedName returns a *backupNeeded if another cluster saves backups under the same cluster name, and this cluster's
+// newest backup does not mention the other cluster yet. A new backup will mention it.
+//
+// checkSharedName requests a backup only once, until this cluster's newest backup changes. No changes are captured while a
+// requested backup is attempted, so repeated requests would stop the capture if backups keep failing.
 func (s *session) checkSharedName() error {
 	if !s.ownership.NeedsBackup || s.sharedNameBase == s.ownership.Newest.ID {
 		return nil
@@ -103,9 +106,10 @@ func (c *capture) highestBackup(ctx context.Context, latest *snapshot.Backup) (*
 	return latest, err
 }
 
-// maxClockWait limits a wait that is needed when another host's backup is dated in the future: the next backup is delayed until
-// the local clock passes that date. The limit is well below the five minutes of history that Kubernetes keeps, so the wait
-// leaves no gap in the change log.
+// maxClockWait is the longest time that the capture postpones a backup because of a clock difference. If another host's
+// backup is dated in the future, the capture waits until the local clock has passed that date. Kubernetes keeps five
+// minutes of etcd history. This limit is well below that, so the changes made during the wait can still be captured
+// afterward.
 const maxClockWait = time.Minute
 
 // maxOvertakes limits the attempts to take a backup that is newer than the backups of all other lineages. Nothing is
@@ -113,9 +117,9 @@ const maxClockWait = time.Minute
 // same name can keep adding backups.
 const maxOvertakes = 4
 
-// checkNewest returns a *backupNeeded if another lineage has a backup with a later date than the given backup. This happens
-// when a restore is undone, or when the local clock is behind. If the cluster were lost now, a restore would pick that other
-// lineage, because it has the newest backup.
+// checkNewest returns a *backupNeeded if the store's newest backup is not base, but a backup from another history of the
+// cluster (another lineage). This happens when a restore is undone, or when the local clock is behind. The new backup is
+// needed because a restore picks the lineage with the newest backup, and would therefore pick the wrong lineage.
 func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *snapshot.Ownership) error {
 	listed, err := c.Catalog.Index(ctx)
 	if err != nil {
@@ -151,8 +155,9 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 var errOtherLineage = errors.New("this change log cannot be continued: the cluster's newer backups belong to another lineage " +
 	"(a separate history of the cluster, such as the one that begins after a restore)")
 
-// maintain periodically merges the log and checks its base backup. It ends the session if the log can no longer be
-// replayed on top of that backup. Store errors are only logged, because writing the next segment may still succeed.
+// maintain periodically merges the segments of the change log, and checks the backup on top of which the log would be
+// replayed. If such a replay is no longer possible, maintain returns an error, which ends the session. Errors from the
+// store are only logged, because writing the next segment may still succeed.
 func (s *session) maintain(ctx context.Context) error {
 	seen := []string{s.base.Load().ID}
 	for {
@@ -204,9 +209,11 @@ func (s *session) merge(ctx context.Context) *changelog.Index {
 	return index
 }
 
-// backupNames returns a list of names that the caller compares over time to notice changes in the cluster's backups. The list
-// names every lineage. For lineages with this cluster's id, it also names each backup and its newest report. Backups in other
-// lineages are omitted, because they cannot belong to the cluster.
+// backupNames returns a list of names that changes when the cluster's backups change. The caller compares successive lists.
+//
+// The list has the directory name of every lineage (cluster history) in the store. For each lineage with this cluster's id,
+// it also has the name of each backup and of that backup's newest verification report. The backups of lineages with other
+// cluster ids are omitted, because they cannot belong to this cluster.
 func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 	for dir, err := range storage.ListDir(ctx, s.Catalog.Store, s.Catalog.Cluster+"/") {
 		var listed []snapshot.Listing
@@ -253,7 +260,9 @@ func (s *session) followAuth(ctx context.Context) error {
 		}
 
 		stored := s.base.Load().Auth
-		if stored == nil { // an etcd 3.4 member would crash on the AuthStatus request
+		// A backup without an auth state may come from etcd 3.4. Do not ask the member in that case, because etcd 3.4
+		// crashes on an AuthStatus request.
+		if stored == nil {
 			continue
 		}
 

@@ -13,7 +13,8 @@ import (
 type start struct {
 	after int64 // the capture resumes after this revision
 
-	// check is the expected checksum of the revision in start.after, or "" if it cannot be compared.
+	// check is the checksum that the change log has recorded for the last revision that it holds (the field named after).
+	// The session compares it with the same revision in the cluster. It is "" if no comparison is possible.
 	check string
 }
 
@@ -44,8 +45,9 @@ func (c *capture) begin(ctx context.Context) (*session, error) {
 	return s, nil
 }
 
-// findHidden calls [Options.FindHidden], if it is set. This keeps the capture's lineage and segment numbering intact
-// after someone has deleted or overwritten locked objects.
+// findHidden calls [Options.FindHidden], if it is set, so that locked objects that someone has deleted or overwritten
+// become visible again. The capture then continues the same change log with the right segment number, despite the
+// tampering.
 func (c *capture) findHidden(ctx context.Context) {
 	if c.FindHidden != nil {
 		c.FindHidden(ctx)

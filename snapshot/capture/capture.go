@@ -34,7 +34,7 @@ import (
 // Options are the options of [Run].
 type Options struct {
 	Etcd     etcdclient.Config
-	Catalog  *snapshot.Catalog // its Lineage must be empty
+	Catalog  *snapshot.Catalog // Catalog.Lineage must be empty
 	Seal     seal.Options
 	SignKey  ed25519.PrivateKey // nil if segments are not signed
 	Interval time.Duration      // time between two segments; 0 means [changelog.DefaultInterval]
@@ -49,8 +49,8 @@ type Options struct {
 	// FoundDamage returns the time of the last failed replay of the log, or zero if no replay has failed. FoundDamage may be nil.
 	FoundDamage func() time.Time
 
-	// FindHidden makes the catalog show locked objects that someone has deleted. It is called before the store is read
-	// again, and may be nil.
+	// FindHidden searches a versioned store for locked objects that someone has deleted, and makes their old versions
+	// visible through Catalog. The capture calls it before it reads the store again. It may be nil.
 	FindHidden func(ctx context.Context)
 
 	Now func() time.Time
@@ -68,7 +68,8 @@ type Status struct {
 	// Err is the reason why the capture is interrupted, or nil while it works.
 	Err error
 
-	// Damage is the newest damage that the last merge found in the log, or nil.
+	// Damage is an error that describes a damaged part of the change log, or nil. It is the result of the last merge of the
+	// log's segments. If several parts are damaged, it describes the newest part.
 	Damage error
 }
 
@@ -84,25 +85,30 @@ type capture struct {
 	status Status
 	log    *changelog.Log // the log that the last session used
 
-	// abandonedSegment is the number of a segment after which a watch cannot resume, or 0 if there is none.
+	// abandonedSegment is the number of the last log segment before a watch failed in a way that a new watch would repeat.
+	// The capture cannot resume from the end of that segment. It is 0 if no watch has failed in this way.
 	abandonedSegment int64
 
-	// justSaved is true if a backup was attempted and no session has started since. In this state, another backup would not
-	// help.
+	// justSaved is true if the capture has attempted a backup, and has not started a session (a connection that watches a
+	// member) since then. While it is true, taking another backup would not help.
 	justSaved bool
 
-	// overtakes counts the backups that checkNewest has requested since the last session; see [maxOvertakes].
+	// overtakes counts the backups that checkNewest has requested because another lineage (cluster history) had a newer
+	// backup. It is reset when a session starts, and [maxOvertakes] limits it.
 	overtakes int
 
 	// damage is the value for [Status.Damage]. It is atomic because merges run concurrently with the writer.
 	damage atomic.Pointer[error]
 
-	canDelete      bool          // true once the store has passed the write and delete test
-	hashAfter      time.Time     // earliest time for the next HashKV request
-	hashedRevision int64         // revision of the last HashKV
-	savedAt        time.Time     // when the capture's last backup attempt ended
-	renewedAt      time.Time     // when a backup between two sessions last succeeded
-	savePause      time.Duration // minimum time between two backup attempts
+	canDelete      bool      // true once the store has passed the write and delete test
+	hashAfter      time.Time // earliest time for the next HashKV request
+	hashedRevision int64     // revision of the last HashKV
+	savedAt        time.Time // when the capture's last backup attempt ended
+
+	// renewedAt is when the capture last succeeded in taking a backup that it needed in order to start or resume watching.
+	renewedAt time.Time
+
+	savePause time.Duration // minimum time between two backup attempts
 
 	// justRenewed is true if a backup has succeeded and no session has started since.
 	justRenewed bool
@@ -112,7 +118,8 @@ type capture struct {
 	// rejectedBytes is the size in bytes of a segment that the store has rejected, or 0 if there is none.
 	rejectedBytes int64
 
-	// sharedNameBase is the id of the base backup for which checkSharedName last requested a new backup.
+	// sharedNameBase keeps checkSharedName from repeating its request for a backup. It is the id of the backup that was the
+	// cluster's newest at the time of the last request.
 	sharedNameBase string
 }
 
@@ -157,7 +164,8 @@ func Run(ctx context.Context, o Options) error {
 	}
 }
 
-// attempt runs one session until it fails. If the log needs a new backup, attempt takes the backup, and returns nil on success.
+// attempt connects to a member and captures changes until an error occurs. If the error means that the change log needs a
+// new backup, attempt takes that backup, and returns nil if the backup succeeds.
 func (c *capture) attempt(ctx context.Context) (err error) {
 	defer fail.Recover(c.Log, &err)
 
@@ -213,8 +221,9 @@ type backupNeeded struct {
 
 func (b *backupNeeded) Error() string { return b.reason }
 
-// maxSavePause caps the growing delay between the capture's backups. The delay limits the number of backups if a
-// cluster keeps compacting its history before it is captured.
+// maxSavePause is the upper limit of the pause that the capture makes between two backups. The pause grows from backup to
+// backup. Without a pause, a cluster that keeps compacting revisions before the capture has read them would cause one
+// backup after another.
 const maxSavePause = 5 * time.Minute
 
 func (c *capture) save(ctx context.Context, need *backupNeeded) error {
@@ -234,7 +243,8 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 	return err
 }
 
-// takeBackup takes a backup after a delay, which doubles with each recent backup.
+// takeBackup waits and then takes a backup. The minimum time between two backups doubles with each attempt, up to
+// maxSavePause. It is reset after a long time without an attempt.
 func (c *capture) takeBackup(ctx context.Context, level slog.Level, need *backupNeeded) error {
 	since := c.Now().Sub(c.savedAt)
 	if since > 2*maxSavePause {

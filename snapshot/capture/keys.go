@@ -49,7 +49,8 @@ func (c *capture) checkProtection(ctx context.Context) error {
 }
 
 // checkKeys returns a *backupNeeded if the base backup, or the changes stored after it, use other encryption or signing
-// keys than this capture. The keys for the new segments must be enough for a restore.
+// keys than this capture. A restore needs that backup and all later changes. So whoever has only the keys for this
+// capture's new segments must be able to read the backup and the earlier changes, too.
 func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *changelog.Index) error {
 	signed, err := c.hasSigned(ctx, base)
 	switch {

@@ -70,8 +70,8 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 		}
 		o.sizeInUse = status.DbSizeInUse
 
-		// Read the revision after listing the leases. If a lease had ended before the listing, its keys are then already
-		// deleted at this revision.
+		// Read the cluster's revision only after listing the leases. This order guarantees that, if a lease is missing from
+		// the list because it has ended, the lease's keys are already deleted at o.revision.
 		o.revision, o.compacted, err = s.member.history(ctx, compacted)
 		if err != nil {
 			return err
@@ -108,7 +108,8 @@ func (s *session) listLeases(ctx context.Context, known map[int64]int64) (map[in
 func (s *session) addHash(ctx context.Context, o *observation) {
 	begin := s.Now()
 
-	// Never ask for a hash at the compact revision. The member would return a cached hash of the history before that compaction.
+	// Never request HashKV for a revision that equals the compact revision. The member would answer from its cache, with a
+	// hash of the history as it was before that compaction.
 	if begin.Before(s.hashAfter) || o.revision == s.hashedRevision || o.revision == o.compacted {
 		return
 	}

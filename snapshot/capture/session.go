@@ -25,8 +25,9 @@ const (
 	// stopping capture waits for its last segment.
 	putTimeout = 30 * time.Second
 
-	// maxDelay is how long a revision may take to arrive before its segment is marked as late. The actual limit is maxDelay
-	// plus two segment intervals, because it takes two intervals to confirm that the watch is up to date.
+	// maxDelay is part of the threshold for [changelog.Header.Late]. A segment is marked as late if a revision may have
+	// taken longer to arrive from etcd than maxDelay plus two segment intervals. The two intervals are added because it
+	// takes that long to confirm that the watch is up to date.
 	maxDelay = 1500 * time.Millisecond
 
 	// stallTimeout is how long a watch may send nothing although the cluster has newer revisions.
@@ -42,8 +43,8 @@ type session struct {
 	head      int64                           // the cluster's revision at the start of the session
 	compacted int64                           // the compact revision at the start of the session
 
-	// ownership describes which backups belong to the cluster, and is the source of s.base. While the session runs,
-	// only the maintain goroutine changes it.
+	// ownership describes which backups in the store belong to this cluster. The backup in s.base is chosen from them.
+	// While the session runs, only the goroutine that runs session.maintain changes this field.
 	ownership *snapshot.Ownership
 
 	buffer  *buffer
@@ -89,7 +90,8 @@ func (s *session) run(ctx context.Context) error {
 		s.traffic.oversized = max(s.end.Last, s.start.after)
 	}
 
-	// A new watch on this member would fail in the same way, so continue from a new backup.
+	// After these two errors, a new watch from the same revision on this member would fail in the same way. Request a new
+	// backup instead, so that the capture can resume from the backup's revision.
 	if errors.Is(err, errSkipped) || errors.Is(err, errTooLarge) {
 		s.abandonedSegment = s.end.Number
 		return &backupNeeded{reason: err.Error(), loss: true}
@@ -117,7 +119,8 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 		segment := s.buffer.take()
 		s.addLeaseTTLs(ctx, segment)
 
-		// Attach the pending observation once the watch has reached its revision.
+		// s.pending holds polled cluster state, such as the leases, as of a certain revision. Add that state to the segment
+		// only once the watch has delivered that revision.
 		o := s.pending
 		if o != nil && o.revision <= segment.Last {
 			s.addObservation(segment, o)
@@ -154,11 +157,13 @@ func (s *session) addObservation(segment *changelog.Segment, o *observation) {
 	if o.leases != nil {
 		leases := make(map[int64]int64, len(o.leases))
 		for id, ttl := range o.leases {
-			// Prefer the TTL recorded in the log, because a client can reuse a lease id with a different TTL.
+			// If the change log already has a TTL for this lease, prefer it to the polled TTL. The two can differ, because
+			// a client can reuse a lease id with a different TTL.
 			leases[id] = cmp.Or(s.noted.Leases[id], ttl)
 		}
 
-		// Add the leases that recent records use. They may have been granted after the listing.
+		// Add the leases that recently captured changes refer to. o.leases may lack them, because they may have been
+		// granted after the member listed its leases.
 		for id, ttl := range s.recentLeases {
 			leases[id] = cmp.Or(ttl, leases[id])
 		}
@@ -185,8 +190,9 @@ func (s *session) addObservation(segment *changelog.Segment, o *observation) {
 	}
 }
 
-// store appends a segment to the log and updates the status. It skips a segment without new information, unless a
-// heartbeat is due. o is the observation recorded in the segment, or nil.
+// store appends a segment to the change log, and updates the capture's status. A segment without new information is written
+// only if it is time for the periodic empty segment; see [changelog.Heartbeat]. o is the polled cluster state that was
+// added to the segment, or nil.
 func (s *session) store(ctx context.Context, segment *changelog.Segment, o *observation) error {
 	changed := segment.Last >= segment.First
 	if changed || s.pending == nil {

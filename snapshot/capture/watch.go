@@ -198,8 +198,8 @@ func (r *receiver) add(e *mvccpb.Event) (err error) {
 // errSkipped means that a watch skipped a revision or sent revisions out of order.
 var errSkipped = errors.New("the watch did not deliver consecutive revisions")
 
-// finishRevision moves the collected events, if any, to the buffer as one revision. If the revision is already in the
-// log, it only compares the checksums.
+// finishRevision moves the collected events, if any, to the buffer as one revision. If the change log already holds this
+// revision, finishRevision does not buffer the events. It only checks that their checksum equals the checksum in the log.
 func (r *receiver) finishRevision(ctx context.Context, received time.Time) (err error) {
 	switch {
 	case len(r.events) == 0:

@@ -143,9 +143,9 @@ func (l *Log) sendBatches(ctx context.Context, from Position, walk func(context.
 	return cmp.Or(send(), err)
 }
 
-// openBatch verifies and opens the segments of b, and stops at the first error. The second argument is the revision that the
-// reader already has. The reader does not need a segment that ends at this revision, so such a segment is skipped if it uses
-// other encryption or signing keys.
+// openBatch verifies, decrypts and decompresses the segments of b, and stops at the first error. base is the revision that
+// the reader already has. The reader does not need a segment that ends exactly at base. So if the available keys cannot
+// verify or decrypt such a segment, openBatch skips it without an error.
 func (l *Log) openBatch(b *batch, base int64) {
 	defer func() { b.sealed = nil }()
 	for _, sealed := range b.sealed {

@@ -132,8 +132,8 @@ func KeysOf(o seal.Options, signKey ed25519.PrivateKey) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// appended marks the content of a new segment as [storage.Appended]. A reader of the log may already use the segment
-// before the writer knows that the write has succeeded.
+// appended marks the content of a new segment as [storage.Appended], so that Put never removes the stored segment, even
+// after an error. Another process may already have read the segment before the writer learns whether the write succeeded.
 type appended struct{ io.Reader }
 
 // Appended implements [storage.Appended].
@@ -151,11 +151,11 @@ func (lasting) Lasting() {}
 // MaxSize implements [storage.Sized].
 func (l lasting) MaxSize() int64 { return l.size }
 
-// CheckWrites checks that objects in the log can be written and deleted, using a test object of the given size in
-// bytes. Deletion must work, because otherwise millions of already merged segments would pile up.
+// CheckWrites checks that objects in the log can be written and deleted, using a test object of the given size in bytes.
+// Deletion must work, because otherwise millions of already merged segments would pile up.
 //
-// A versioned store deletes a locked object by hiding it, which is enough. If a lock prevents the deletion altogether,
-// the error is a [fail.ErrUsage].
+// A versioned store passes the check even if it locks objects: a deleted object disappears from listings, and survives only
+// as an old version. If a lock makes the deletion fail, the error is a [fail.ErrUsage].
 func (l *Log) CheckWrites(ctx context.Context, size int64) error {
 	key := l.prefix() + "check"
 	if err := l.Store.Put(ctx, key, bytes.NewReader(make([]byte, size))); err != nil && !errors.Is(err, storage.ErrExist) {

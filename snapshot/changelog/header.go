@@ -35,7 +35,8 @@ type Header struct {
 	Last  int64     `json:"last"`  // last revision; First-1 if the segment has no records
 	Since time.Time `json:"since"`
 
-	// Until is the end of the period that the segment covers. No later segment holds a change that is known to be older.
+	// Until is the end of the period that the segment covers. As far as etcdha knows, all changes in later segments were
+	// made at or after this time.
 	Until time.Time `json:"until"`
 
 	// Late is true if the revisions may have reached etcdha several seconds or more after etcd wrote them.
@@ -44,11 +45,11 @@ type Header struct {
 	// Check is the checksum of revision Last, as computed by [Check]. It is "" if that revision is not in the log.
 	Check string `json:"check,omitempty"`
 
-	// Complete is the time up to which the log is known to be complete: no revision after Last was written earlier. Use
-	// [Header.CompleteAt] to read it.
+	// Complete is a time up to which the log is known to hold every change: etcd wrote all revisions after Last at or after
+	// this time. Do not read the field directly; use [Header.CompleteAt].
 	Complete time.Time `json:"complete,omitzero"`
 
-	// Interval is the capture's time between two segments. 0 means [DefaultInterval].
+	// Interval is how often the process that wrote this segment stores a new segment. 0 means [DefaultInterval].
 	Interval time.Duration `json:"interval,omitempty"`
 
 	// Keys is a fingerprint of the recipients and the signing key. Earlier versions of etcdha left it empty.
@@ -66,10 +67,11 @@ type Header struct {
 // Next returns the position of the segment after h.
 func (h Header) Next() Position { return Position{Number: h.Number + 1, Previous: h.hash} }
 
-// CompleteAt returns the time up to which the log is known to be complete: no change in a later segment was written
-// earlier. It returns zero if that time is unknown.
+// CompleteAt returns a time up to which this segment and the earlier segments are known to hold every change. etcd wrote
+// all changes in later segments at or after this time. CompleteAt returns zero if no such time is known.
 func (h Header) CompleteAt() time.Time {
-	if h.Keys == "" && !h.Late { // earlier versions of etcdha did not set Keys
+	// An empty Keys field identifies a header that an earlier version of etcdha wrote.
+	if h.Keys == "" && !h.Late {
 		return h.Until
 	}
 	return h.Complete

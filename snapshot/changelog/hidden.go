@@ -17,7 +17,8 @@ func (l *Log) Hidden(ctx context.Context, v storage.Versioner, since time.Time) 
 		return nil, err
 	}
 
-	// Start the walk after the merged objects that are too old to matter.
+	// Skip the merged objects that end before the time given in since. The search of object versions starts after their
+	// last segment.
 	w := &versionWalk{Log: l, since: since, canSkip: true}
 	for _, o := range current {
 		if o.merged && o.Until.Before(since) {
@@ -34,7 +35,8 @@ func (l *Log) Hidden(ctx context.Context, v storage.Versioner, since time.Time) 
 		return nil, nil
 	}
 
-	// List the log again. A listing is not atomic, so the walk may have missed the result of a concurrent merge.
+	// List the log's current objects again. A merge may have run during the search of object versions above. A listing is
+	// not atomic, so that search may have missed the object that the merge created.
 	if current, err = l.objects(ctx); err != nil {
 		return nil, err
 	}
@@ -64,12 +66,14 @@ type hiddenObject struct {
 	from, to int64
 }
 
-// worthSkipping is a threshold for skipping deleted segments in a listing. If more segments than this can be skipped, it is
-// cheaper to start a new listing after them. This many segments fill one page of a listing.
+// worthSkipping decides when a listing of object versions jumps over segments that a merge has deleted. If more than this
+// many such segments lie ahead, starting a new listing after them is cheaper than paging through them. The value is the
+// number of deleted segments that fill one page of a listing.
 const worthSkipping = 500
 
-// walk lists the object versions after segment w.covered. It stops early to skip the deleted parts of a large merged
-// object. In that case more is true, and the caller must call walk again.
+// walk lists the versions of the log's objects, starting after segment number w.covered. When it finds a large merged
+// object, it stops early, so that it need not list the many deleted segments that this object has replaced. It then returns
+// true, and the caller must call walk again to continue after those segments.
 func (w *versionWalk) walk(ctx context.Context, v storage.Versioner) (more bool, _ error) {
 	start := w.covered
 	after := ""

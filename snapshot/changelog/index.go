@@ -23,7 +23,7 @@ type Index struct {
 	// End is the header of the newest segment. If the header is unreadable, only End.Number is set. End is zero for an empty log.
 	End Header
 
-	// Damage is the newest [fail.ErrVerification] in the log, or nil.
+	// Damage is a [fail.ErrVerification] that describes the newest damaged part of the log, or nil if no damage was found.
 	Damage error
 }
 
@@ -93,8 +93,9 @@ func (l *Log) Index(ctx context.Context) (*Index, error) {
 			return nil, err
 		}
 
-		// Confirm new gaps with another listing. A listing is not atomic, so during a merge it can miss both the old
-		// objects and their replacement.
+		// If this listing shows missing segments that the previous listing did not show, list the log again to confirm
+		// them. A listing is not atomic, so during a merge it can miss both the original objects and the merged object that
+		// replaces them.
 		before := missing
 		missing = gaps(objects)
 		if !slices.Equal(missing, before) && attempt < attempts {
@@ -239,7 +240,8 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 			continue
 		}
 
-		// Start a new span at a gap in the revisions. Overlapping objects, which two merges can produce, stay in one span.
+		// Start a new span if revisions are missing between the previous object and o. Two merges can produce objects that
+		// share segments. Such an overlap is not a gap, so these objects stay in one span.
 		if open == nil || o.First != open.Last+1 && o.from > objects[i-1].to {
 			spans = append(spans, Span{First: o.First, Since: o.Since})
 			open = &spans[len(spans)-1]

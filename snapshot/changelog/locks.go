@@ -12,8 +12,8 @@ func (l *Log) IsLocked(ctx context.Context, s Span) (bool, error) {
 	return l.isLocked(ctx, s.objects[len(s.objects)-1])
 }
 
-// FirstLocked returns the last revision in the oldest locked object, capped at the given limit. If no object is locked, it
-// returns the limit.
+// FirstLocked finds the oldest object of the log that the store has locked against deletion. It returns that object's last
+// revision or limit, whichever is lower. If no object is locked, it returns limit.
 func (l *Log) FirstLocked(ctx context.Context, index *Index, limit int64) (int64, error) {
 	for _, span := range index.Spans {
 		for _, o := range span.objects {
@@ -22,7 +22,8 @@ func (l *Log) FirstLocked(ctx context.Context, index *Index, limit int64) (int64
 			}
 
 			switch locked, err := l.isLocked(ctx, o); {
-			case locked, errors.Is(err, storage.ErrNotExist): // a missing object was replaced by a merge
+			case locked, errors.Is(err, storage.ErrNotExist):
+				// If the object no longer exists, a merge has replaced it. Treat it like a locked object.
 				return o.Last, nil
 			case err != nil:
 				return 0, err

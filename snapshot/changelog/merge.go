@@ -22,9 +22,10 @@ const (
 	// reading all earlier segments in the same object.
 	maxMerged = 256 << 20
 
-	// keptSingle is the number of newest segments that are not merged. A reader that follows the log can fetch these segments
-	// by number, without a listing. They also stop an outdated writer that resumes after being suspended: its next segment
-	// number is still taken, so its write fails.
+	// keptSingle is the number of newest segments that stay separate objects instead of being merged. This has two
+	// purposes. A reader that follows the log can fetch these segments by number, without listing the store. And a writer
+	// that was suspended while another writer took over cannot append when it resumes: an object with its next segment
+	// number still exists, so its write fails.
 	keptSingle = 16
 )
 
@@ -86,8 +87,8 @@ func (o *object) level() int {
 	return 2
 }
 
-// groups returns the groups of objects that are ready to merge, because they cannot grow any further. No group extends
-// past the segment number given by newest.
+// groups divides consecutive objects into groups, each of which is to be merged into one object. It returns only the groups
+// to which no further object can be added. It omits groups that contain a segment number higher than newest.
 func groups(objects []*object, newest int64) (all [][]*object) {
 	for len(objects) > 0 {
 		level := objects[0].level()
@@ -182,8 +183,9 @@ func (l *Log) removeCovered(ctx context.Context, o *object) error {
 	return errors.Join(fmt.Errorf("read back: %s", err.Error()), storage.DeleteAll(ctx, l.Store, []string{o.key}))
 }
 
-// Before returns a Leftover that deletes the objects ending before the given revision, or nil if there are no such
-// objects. The newest object is always kept, because the next writer continues from its segment number.
+// Before plans the deletion of the log's objects that end before the given revision. The Remove function of the result
+// deletes them. Before returns nil if there are no such objects. The newest object is never deleted, because the next
+// writer continues from its segment number.
 func (l *Log) Before(index *Index, revision int64) *storage.Leftover {
 	var old []*object
 	for _, span := range index.Spans {
@@ -203,7 +205,8 @@ func (l *Log) Before(index *Index, revision int64) *storage.Leftover {
 	}
 }
 
-// Whole returns a Leftover that deletes all segments of the index. Use it for a lineage that has ended.
+// Whole plans the deletion of all segments in the index. The Remove function of the result deletes them. Use Whole for the
+// log of a lineage (cluster history) that has ended.
 func (l *Log) Whole(index *Index) storage.Leftover {
 	return storage.Leftover{
 		Name: "changes of the lineage " + l.Lineage, Since: index.End.Until,
@@ -212,7 +215,8 @@ func (l *Log) Whole(index *Index) storage.Leftover {
 }
 
 func (l *Log) removeUpTo(ctx context.Context, number int64) error {
-	// A new listing also includes damaged objects, and objects that were merged after the index was read.
+	// List the log's objects again instead of relying on the caller's index. The index lacks damaged objects, and objects
+	// that a merge created after the index was read.
 	objects, err := l.objects(ctx)
 	for _, o := range objects {
 		if err == nil && o.to <= number {

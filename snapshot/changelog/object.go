@@ -47,7 +47,8 @@ func parseName(name string) (o *object, ok bool) {
 
 	o.merged = n > 1
 	if o.merged {
-		// Parse errors are caught below, because o.name() then differs from name.
+		// Errors from time.Parse can be ignored here. The return statement formats o as a name again and compares the
+		// result with the input, so it rejects an invalid time.
 		o.Since, _ = time.Parse(timeFormat, since)
 		o.Until, _ = time.Parse(timeFormat, until)
 	} else {

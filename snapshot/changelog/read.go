@@ -32,8 +32,8 @@ func (p Position) After(revision int64) Position {
 // errStop is returned by a visitor to end a scan early.
 var errStop = errors.New("enough was read")
 
-// Read passes the segments to the callback in order, starting at the given position. It stops at the end of the log as
-// listed, or at a missing segment. The caller must check that no revision is missing.
+// Read passes the segments to the callback in order, starting at the given position. It stops after the last segment that
+// it found when it listed the store, or earlier if a segment is missing. The caller must check that no revision is missing.
 //
 // An error from the callback is returned unchanged. Damage is reported as a [fail.ErrVerification] that names the object.
 func (l *Log) Read(ctx context.Context, from Position, each func(*Segment) error) error {
@@ -82,7 +82,8 @@ func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 			return nil
 		case err != nil && !errors.Is(err, storage.ErrNotExist):
 			return err
-		case at.Number == before: // the object was merged after the listing
+		case at.Number == before:
+			// A listed object no longer exists, because a merge has replaced it since the listing.
 			failures++
 			if failures == attempts {
 				return err

@@ -33,15 +33,17 @@ func (s Span) Reaches(at time.Time) bool {
 type Reading struct {
 	Revision int64 // highest revision received by the requested time
 
-	// Late is nonzero if the next revision may also have been written before the requested time, although it was received
-	// later. The log's writer was stopped or slow until the time in this field, or its clock jumped forward to that time.
+	// Late is nonzero if Revision may be too low: etcd may have written the next revision before the requested time,
+	// although the log's writer received it only afterward. This happens if the writer was stopped or slow, or if its clock
+	// jumped forward. Late is then the time at which the delay ended, or to which the clock jumped.
 	Late time.Time
 }
 
-// ReadingsAt returns the state of the log at the given time. If the clock was set back and showed that time more than
-// once during the span, there are several readings, in order.
+// ReadingsAt returns which revision the log had reached at the given time. There is normally one result. If the writer's
+// clock was set back, and so showed that time more than once during the span, there is one result for each occurrence, in
+// order.
 //
-// The result is empty if the span ends before the time. If the span starts after the time, the reading holds the
+// There is no result if the span ends before the given time. If the span starts after the given time, the result holds the
 // revision that precedes the span.
 func (l *Log) ReadingsAt(ctx context.Context, span Span, at time.Time) (readings []Reading, _ error) {
 	for n, run := range span.runs() {

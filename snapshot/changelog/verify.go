@@ -25,8 +25,8 @@ func (l *Log) Verify(ctx context.Context, base int64) (size int64, _ error) {
 func (l *Log) VerifyFrom(ctx context.Context, from Position, base int64) (size int64, _ error) {
 	var found []error
 
-	// Each iteration walks the log as far as it can: to the end of the current span, to damage, or to segments that were just
-	// pruned.
+	// Each iteration verifies consecutive segments until it reaches a gap in the revisions, the end of the log, a damaged
+	// segment, or segments that a prune has just deleted.
 	for next, last := from.Number, int64(math.MaxInt64); ; {
 		index, err := l.Index(ctx)
 		if err != nil {

@@ -63,8 +63,8 @@ func (f *File) raftIndex(ctx context.Context) uint64 {
 	return c.RaftIndex
 }
 
-// maxRoots is the maximum number of candidate root pages that searchRoot tries. A real db has few old root pages,
-// because each commit frees one and later commits reuse it.
+// maxRoots is the maximum number of candidate root pages that searchRoot tries. A real db has few outdated root pages: each
+// bbolt commit frees the previous root page, and later commits overwrite the freed page.
 const maxRoots = 256
 
 // searchRoot scans the file for the root page with the highest raft index. It returns at most one File.

@@ -74,8 +74,9 @@ var errStop = errors.New("stop")
 
 // kvHash holds the state of a HashKV computation.
 //
-// etcd filters the records at or below the compact revision. It skips tombstones, and it skips records that a later
-// change, up to the hashed revision, has superseded. If no key is live, however, etcd hashes all records.
+// Among the records at or below the compact revision, etcd leaves two kinds out of the hash: tombstones, and records whose
+// key was changed again at or before the hashed revision. There is one exception: if no key is live, etcd hashes all
+// records.
 type kvHash struct {
 	revision, compact int64
 
@@ -84,8 +85,12 @@ type kvHash struct {
 	superseded *keySet
 
 	filtered crc
-	all      crc // CRC of the unfiltered records; only updated until a live key is found
-	anyLive  bool
+
+	// all is the CRC of all records, including those that etcd normally leaves out of the hash. It is needed only if no key
+	// is live, so it is no longer updated once a live key is found.
+	all crc
+
+	anyLive bool
 }
 
 // newKVHash prepares a HashKV computation. It collects the keys that changed after the last finished compaction,
@@ -149,7 +154,8 @@ func (h *kvHash) isNewest(r Record) bool {
 	}
 	main, deleted, ok := h.superseded.newest(r.Key)
 
-	// The revision alone is not enough, because one transaction can both put and delete a key.
+	// Compare the tombstone flag as well as the revision. One transaction can both put and delete a key, which gives the
+	// key two records with the same main revision.
 	return !ok || main == r.Main && deleted == r.Tombstone
 }
 

@@ -120,7 +120,8 @@ func (i *inspection) bucket(name []byte, read readFunc) error {
 			i.hash.add(key, value)
 			return nil
 		})
-	case i.history != nil: // tracking every key requires a sequential walk
+	case i.history != nil:
+		// i.history tracks the newest record of every key, so the two halves of the bucket cannot be read in parallel.
 		return read(i.record)
 	}
 
@@ -186,9 +187,9 @@ func (i *inspection) join(next *inspection) error {
 
 // count updates the number of live keys for one record.
 //
-// It usually does not have to remember keys. A finished compaction leaves one record for each live key. After the
-// compact revision, a put of version 1 adds a key, and a tombstone removes a key. An unfinished compaction can leave
-// arbitrary records, so in that case all keys are tracked in i.history.
+// Usually, count does not have to remember which keys it has seen. Up to the revision of a finished compaction, there is
+// one record for each live key. After that revision, a put of version 1 adds a key, and a tombstone removes a key. But if a
+// compaction is unfinished, arbitrary old records can remain. In that case, count remembers all keys in i.history.
 func (i *inspection) count(r Record) {
 	switch {
 	case r.isBump():
@@ -241,7 +242,9 @@ func (i *inspection) finish() (*Report, error) {
 		return nil, corruptRecord("the db has more key deletions than key creations")
 	}
 	if i.hasBump {
-		r.TotalKeys++ // etcdutl counts the empty record of a revision bump as a key named ""
+		// A restore that raises the revision writes an empty record at the new revision. etcdutl counts this record as a
+		// key named "", so count it here, too.
+		r.TotalKeys++
 	}
 
 	r.Hash = i.hash.sum

@@ -21,9 +21,9 @@ const (
 
 	elementIsBucket = 0x01
 
-	// maxRun is the maximum size in bytes of a page together with its overflow pages. A real page needs at most 30 MiB: bbolt
-	// puts at most three oversized values in one page, and etcd supports requests of 10 MiB. The limit is eight times as much,
-	// and still fits in memory.
+	// maxRun is the maximum size in bytes of a page together with its overflow pages. In a real db, this size is at most 30
+	// MiB, because bbolt puts at most three oversized values in one page, and etcd supports requests of up to 10 MiB.
+	// maxRun is about eight times 30 MiB, which still fits in memory.
 	maxRun = 256 << 20
 )
 

@@ -89,7 +89,8 @@ func (r *pageReader) read(s span, depth int) (page, error) {
 	}
 
 	p, err := parsePage(id, data)
-	// If this page is free, its overflow pages may have been reused as separate pages.
+	// The page may be an old page that bbolt has freed. bbolt may since have reused its overflow pages for other content,
+	// so reject the page if an overflow page has a page header of its own.
 	for i := range pageID(p.overflow) {
 		h := parseHeader(data[(i+1)*pageID(r.file.meta.pageSize):])
 		isTreePage := h.flags == flagLeaf || h.flags == flagBranch

@@ -40,7 +40,8 @@ type bounds struct{ min, max []byte }
 // readFunc walks one bucket, as [walk.bucket] does.
 type readFunc func(pair pairFunc, secondHalf ...pairFunc) error
 
-// buckets calls the callback for each top-level bucket. The callback must call the readFunc that it is given.
+// buckets calls visit for each top-level bucket. It passes the bucket's name, and a function that reads the bucket's
+// content. visit must call that function.
 func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	return w.tree(singlePage(w.file.meta.root), bounds{}, nil, 0, func(where pageID, e element, depth int) error {
 		if !e.isBucket {
@@ -52,9 +53,11 @@ func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	})
 }
 
-// bucket walks one bucket, given the value that holds its header. It calls the first callback for each key >= from. If the
-// optional second callback is given and the db is large, the two halves of the bucket are walked in parallel, and the second
-// callback receives the later keys.
+// bucket walks one bucket, whose header is in the parameter named value. It calls the callback named pair for each key >=
+// from.
+//
+// If the optional callback secondHalf is given and the db is large, the two halves of the bucket are walked in parallel.
+// pair then receives the keys of the first half, and secondHalf receives the rest.
 func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, secondHalf ...pairFunc) error {
 	if len(value) < bucketSize {
 		return corrupt(where, "bucket header is too short: %d bytes", len(value))
@@ -66,7 +69,8 @@ func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc
 		return atPage(where, w.halves(root, depth+1, pair, secondHalf[0]))
 	case root != 0:
 		return atPage(where, w.tree(singlePage(root), bounds{}, from, depth+1, w.pairs(from, pair)))
-	case depth >= maxDepth: // inline buckets bypass the depth check in w.read
+	case depth >= maxDepth:
+		// The bucket is inline, so it is not read with w.read, which checks the depth for all other buckets.
 		return corrupt(where, "buckets nested deeper than %d levels", maxDepth)
 	}
 

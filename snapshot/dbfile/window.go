@@ -56,8 +56,8 @@ func (w *window) from(id pageID, pageSize int) []byte {
 	return w.data[int(id-w.first)*pageSize:]
 }
 
-// load fills the window with n bytes, starting at page id. It does not reread bytes that are already in the window,
-// because data that was checked must not change.
+// load fills the window with n bytes, starting at page id. Bytes that are already in the window are kept instead of being
+// read from the file again. They may already have been validated, and a second read could return different bytes.
 func (w *window) load(f *File, id pageID, n int) error {
 	size := int(f.meta.pageSize)
 	have := w.from(id, size)

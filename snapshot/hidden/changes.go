@@ -22,8 +22,8 @@ type logSearch struct {
 	lockedUntil time.Time
 }
 
-// Changes returns the number of hidden change log objects, and a message that describes what happened to them. It
-// counts only logs whose newest hidden object is still locked.
+// Changes returns the number of change log objects that were deleted or overwritten, and a message that says when this
+// happened. The objects of a change log are counted only while the newest of those objects is still locked.
 func (v *View) Changes() (n int, what string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -50,8 +50,9 @@ func (v *View) ForgetChanges() {
 	}
 }
 
-// findChanges searches the change log at prefix for hidden objects, and adds them to the view. It does nothing if
-// prefix is not a locked change log, or was already searched.
+// findChanges searches the change log under the given key prefix for deleted or overwritten objects, and records their old
+// versions in v. It does nothing unless [View.Find] has selected this log for a search because its objects may be locked.
+// It also does nothing if the log was already searched.
 func (v *View) findChanges(ctx context.Context, store storage.Store, prefix string) error {
 	v.mu.Lock()
 	c := v.logs[prefix]

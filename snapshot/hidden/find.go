@@ -99,9 +99,10 @@ type lineage struct {
 	newest   time.Time // start time of the newest backup
 }
 
-// readLineage finds the hidden backups of a lineage, and decides which part of its change log to search. That part
-// starts at the newest hidden backup or, if there is none, at the newest backup. A prune may have removed earlier
-// changes.
+// readLineage finds the deleted or overwritten backups of the lineage (cluster history) in dir. It also decides from which
+// time on the lineage's change log must be searched for deleted or overwritten objects. That search starts at the newest
+// backup that readLineage found to be deleted or overwritten or, if there is none, at the newest backup. Earlier changes
+// are not searched, because a regular prune may have removed them.
 func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir string) (l lineage, _ error) {
 	all, err := listBackups(ctx, store, dir+snapshotsDir)
 	if err != nil || len(all) == 0 {
@@ -146,15 +147,17 @@ func startTime(id string) time.Time {
 	return at
 }
 
-// findHiddenObjects returns a Backup with the hidden objects of s. It has no objects if the backup is intact or was pruned.
+// findHiddenObjects returns a Backup that lists the deleted or overwritten objects among the versions in s. The list is
+// empty if the backup is intact, or if a regular prune removed it.
 func (v *View) findHiddenObjects(ctx context.Context, s *backupVersions) (Backup, error) {
 	b := Backup{ID: s.id}
 	if err := v.addHidden(ctx, &b, s.manifest, time.Time{}); err != nil {
 		return b, err
 	}
 
-	// The manifest's time is the backup's commit time. Use it only if the manifest has a single, current version,
-	// because servers disagree on the times of noncurrent versions.
+	// A backup is committed when its manifest is written, so the manifest's modification time is the commit time. Use that
+	// time only if the manifest has exactly one version and this version is current, because servers disagree on the times
+	// of noncurrent versions.
 	var commit time.Time
 	if manifest := s.manifest[len(s.manifest)-1]; len(b.objects) == 0 {
 		if !manifest.Current {
@@ -174,11 +177,12 @@ func (v *View) findHiddenObjects(ctx context.Context, s *backupVersions) (Backup
 	return b, nil
 }
 
-// addHidden adds the oldest version of an object to b, if that version was deleted or overwritten while locked. Once b has one
-// such object, addHidden also adds unlocked versions, because a restore needs all objects of the backup.
+// addHidden takes all versions of one object of backup b. It adds the oldest version to b if that version was deleted or
+// overwritten while it was locked. If b already lists such an object, the version need not have been locked, because a
+// restore needs all objects of the backup.
 //
-// It skips versions that were hidden before the backup's commit time, because they belong to an earlier attempt to store the
-// backup.
+// commit is the time at which the backup's manifest was written. Versions that were deleted or overwritten before then are
+// skipped, because they belong to an earlier attempt to store the backup.
 func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Version, commit time.Time) error {
 	for _, o := range versions {
 		if !o.Hidden.IsZero() && o.Hidden.Before(commit) {
@@ -208,7 +212,8 @@ func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Vers
 	return nil
 }
 
-// brokenLock returns the end of a version's lock, if the version was hidden while still locked. Otherwise it returns zero.
+// brokenLock returns the expiry time of the lock on version o, if o was deleted or overwritten before that time. Otherwise
+// it returns zero.
 func (v *View) brokenLock(ctx context.Context, o storage.Version) (time.Time, error) {
 	name := o.Key + " " + o.ID
 	if _, known := v.unlocked.Load(name); known || v.All {

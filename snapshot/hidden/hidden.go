@@ -24,7 +24,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// View holds the hidden objects of one store. Its methods may be called concurrently.
+// View holds the hidden objects of one versioned store: objects that were deleted or overwritten, but still exist as old
+// versions. Its methods may be called concurrently.
 type View struct {
 	All bool // include objects that were not locked, such as pruned backups
 	Now func() time.Time
@@ -37,14 +38,14 @@ type View struct {
 	mu       sync.Mutex
 	versions storage.Versioner
 	backups  []Backup
-	objects  map[string]storage.Version // hidden objects, by key
+	objects  map[string]storage.Version // deleted or overwritten objects, by key
 	logs     map[string]*logSearch      // change logs of the locked lineages, by prefix
 }
 
-// Patience is the longest time that the search for hidden objects may delay a new backup.
+// Patience is the longest time that a new backup may be delayed by the search for deleted or overwritten objects.
 const Patience = 10 * time.Second
 
-// Backup is a backup with hidden objects.
+// Backup describes a backup in which some objects were deleted or overwritten, and survive only as old versions.
 type Backup struct {
 	ID string `json:"-"`
 
@@ -109,7 +110,8 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 		v.logs = make(map[string]*logSearch)
 	}
 
-	// Replace the hidden objects of backups, but keep the hidden objects of change logs.
+	// v.objects holds old object versions of both backups and change logs. Replace the entries for backups with the new
+	// search results, and keep the entries for change logs.
 	maps.DeleteFunc(v.objects, func(key string, _ storage.Version) bool { return v.logs[path.Dir(key)+"/"] == nil })
 	for _, b := range backups {
 		for _, o := range b.objects {
@@ -119,7 +121,8 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 
 	for prefix, l := range logs {
 		c := *cmp.Or(v.logs[prefix], new(logSearch))
-		// Keep searching from the earlier time, because a newer backup does not undo the tampering.
+		// If an earlier search found deleted or overwritten objects in this change log, and they are still locked, keep
+		// that search's start time. A newer backup would move the start time forward, but it does not undo the tampering.
 		if c.lockedUntil.After(v.Now()) && c.since.Before(l.since) {
 			l.since = c.since
 		}
@@ -132,7 +135,7 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 	v.backups = backups
 }
 
-// Backups returns the hidden backups.
+// Backups returns the deleted or overwritten backups that [View.Find] has found.
 func (v *View) Backups() []Backup {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -28,11 +28,11 @@ func (o Option) read(add func(string) error) error {
 	return nil
 }
 
-// Recipients loads the public keys to which new backups are encrypted, from literal values and from files. It returns
-// nil if neither option has a value.
+// Recipients loads the public keys to which new backups are encrypted, from literal values and from files. It returns nil,
+// which disables encryption, if neither option has a value.
 //
-// If any value is given, a successful result is never nil, so an empty list of keys cannot disable encryption.
-// [seal.Options.Check] refuses such a list.
+// If either option has a value, a successful result is never nil, even if it contains no keys. [seal.Options.Check] refuses
+// a result without keys, so encryption cannot be disabled by accident.
 func Recipients(values, files Option) (*seal.Recipients, error) {
 	if len(values.Values)+len(files.Values) == 0 {
 		return nil, nil

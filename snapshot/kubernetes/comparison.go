@@ -45,7 +45,7 @@ type keyState struct {
 	revision int64 // revision of the value, if it differs
 }
 
-// after returns the state in the second db of a key from the first db.
+// after takes a key of the first db. It reports whether the second db also has this key, and whether the value is the same.
 func (c *comparison) after(key []byte) keyState {
 	number, _ := c.numbers.Get(key)
 	if number&1 != 0 {

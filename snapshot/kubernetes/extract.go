@@ -42,7 +42,8 @@ type Extracted struct {
 	// Omitted is the number of objects skipped because a controller recreates them, or because they have finished running.
 	Omitted int
 
-	// Same is the number of objects that the options Missing and Changed filtered out.
+	// Same is the number of objects that were skipped after a comparison with the running cluster, because neither
+	// [ExtractOptions.Missing] nor [ExtractOptions.Changed] selected them.
 	Same int
 
 	// Ending is the number of objects skipped because the running cluster is still deleting them.
@@ -57,15 +58,17 @@ type Extracted struct {
 	// Errors holds the errors of the first few unreadable objects.
 	Errors []error
 
-	// Twice reports that the output contains both a CustomResourceDefinition and custom resources of its group.
+	// Twice is true if the output must be applied twice. This is the case if it contains both a CustomResourceDefinition
+	// and custom resources of its API group, because kubectl rejects custom resources until their definition exists.
 	Twice bool
 
-	// Deletion is the revision at which the deletion of the selected objects started. It is 0 if any object was found,
-	// or if no deletion is known.
+	// Deletion helps to explain an empty result. If none of the selected objects exists because they were deleted, it is
+	// the revision at which the most recent deletion started. It is 0 if any object was found, or if no deletion is known.
 	Deletion int64
 
-	// Cascade is set if selected objects were removed because their namespace was deleted. It is the revision at which the
-	// namespace deletion started, or 0 if there was none. Only namespaces that exist at the extracted revision are considered.
+	// Cascade is the revision at which the deletion of a namespace started, if that deletion removed selected objects.
+	// Otherwise it is 0. The namespace must exist at [ExtractOptions.Revision], so it is either still terminating or was
+	// created again.
 	Cascade int64
 
 	defined  map[string]bool // API groups of the CustomResourceDefinitions written so far
@@ -105,7 +108,8 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 		}
 	}
 
-	// Write the objects, with one pass over the db for each position in the output order.
+	// orderOf divides the object types into groups, which are written one after another. Make one pass over the db for each
+	// group.
 	for order, in := range s.spans {
 		if in.first == 0 {
 			continue

@@ -11,12 +11,17 @@ import (
 
 // search finds the records of the selected objects.
 type search struct {
-	options   ExtractOptions
-	db        *dbfile.File
-	versions  *versions
-	locations *dbfile.KeyMap // the encoded location of each selected object
-	spans     [orders]span   // revisions to read for each position in the output order
-	found     int            // number of selected objects that exist
+	options  ExtractOptions
+	db       *dbfile.File
+	versions *versions
+
+	// locations maps the etcd key of each selected object to its location, encoded by location.number.
+	locations *dbfile.KeyMap
+
+	// spans holds, for each result of orderOf, the range of revisions that contains the objects with that result.
+	spans [orders]span
+
+	found int // number of selected objects that exist
 
 	// terminating maps each deleted or terminating namespace to the revision at which its deletion started.
 	terminating map[string]int64
@@ -83,7 +88,8 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 		return
 	}
 
-	// Assume that a terminating namespace has lost objects. A compaction may have removed their tombstones.
+	// If a namespace is being deleted, assume that some of its objects are already gone. Their tombstones may not show
+	// this, because a compaction may have removed them.
 	if marked && id.Type == (objects.Type{Resource: "namespaces"}) {
 		s.emptied[id.Name] = s.terminating[id.Name]
 	}
@@ -92,7 +98,8 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 		s.found++
 	}
 
-	// For an object that is marked for deletion, keep pointing to its previous version.
+	// If this record marks the object for deletion, keep the revision of the object's previous version, so that the
+	// previous version is extracted.
 	now := location{r.Main, marked}
 	if marked && exists && !s.options.Raw {
 		now.revision = before.revision
@@ -112,8 +119,9 @@ func (s *search) orderOf(r dbfile.Record) int {
 	return orderOf(id.Type)
 }
 
-// cascade returns the start revision of the most recent namespace deletion that removed selected objects, or 0. It
-// ignores namespaces that no longer exist, because nobody expects their objects.
+// cascade finds the most recent namespace deletion that removed selected objects. It returns the revision at which that
+// deletion started, or 0 if there is none. It considers only namespaces that are still terminating or were created again.
+// If a namespace is gone, users do not expect its objects in the output.
 func (s *search) cascade() (began int64) {
 	for name, revision := range s.emptied {
 		if s.exists[name] {

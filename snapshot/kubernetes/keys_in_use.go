@@ -16,7 +16,7 @@ type KeyUse struct {
 	IsKMS   bool   // true if a KMS plugin holds the key
 	Objects int64
 	Unread  int64 // number of objects that the given key files cannot decrypt
-	Differs bool  // true if the key files have a different key with this name
+	Differs bool  // true if the given key files have a key with this name, but it is not the key that was used
 
 	Fingerprints []string // fingerprints of the keys that decrypted objects
 	File         string   // file that holds the last key in Fingerprints
@@ -50,8 +50,8 @@ func (d *Decrypter) Keyring() Keyring {
 	return ring
 }
 
-// Lacks reports whether the keyring is known to lack the key described by u. This is the case if the key's name is
-// missing, or if a fingerprint that [TryKeys] found is missing.
+// Lacks reports whether the keyring is known to lack the encryption key described by u. This is the case if the keyring has
+// no entry for u.Name, or if that entry lacks one of u.Fingerprints, which [TryKeys] has filled in.
 func (r Keyring) Lacks(u KeyUse) bool {
 	provider, _, _ := strings.Cut(u.Name, ":")
 	isKnown := u.IsKMS || provider == Identity || ciphers[provider] != nil
@@ -99,8 +99,9 @@ func TryKeys(ctx context.Context, db *dbfile.File, files map[string][]byte) ([]K
 	return sorted, err
 }
 
-// PlainSecrets counts the unencrypted Secrets in a db, and returns the count as a use of [Identity]. prefix is
-// kube-apiserver's key prefix, and must end with a slash.
+// PlainSecrets counts the unencrypted Secrets in a db. It returns the count in a KeyUse whose name is [Identity], the
+// provider with which kube-apiserver reads unencrypted objects. prefix is kube-apiserver's key prefix, and must end with a
+// slash.
 func PlainSecrets(ctx context.Context, db *dbfile.File, prefix string) (KeyUse, error) {
 	use := KeyUse{Name: Identity}
 	secrets := []byte(prefix + "secrets/")

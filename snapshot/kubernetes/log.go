@@ -71,7 +71,7 @@ type Log struct {
 // heldChange is a change that was not emitted yet.
 type heldChange struct {
 	Change
-	wanted bool // false if the change was complete by [LogOptions.Since]
+	wanted bool // false if the change is known to have happened at or before [LogOptions.Since]
 }
 
 // maxHeld is the maximum number of changes that a Log buffers, to bound memory use. The deletion of a namespace stays in the
@@ -122,9 +122,11 @@ func (l *Log) AddDB(ctx context.Context, db *dbfile.File, until int64) (e Extent
 	})
 }
 
-// Add adds the next record. The arguments from and to bound the time at which it was written, and are zero if unknown.
+// Add adds the next record. The arguments from and to are the earliest and the latest time at which the record may have
+// been written. They are zero if unknown.
 //
-// Records older than [LogOptions.Since] are not emitted, but show the Log which deletions had already started.
+// Records older than [LogOptions.Since] are not emitted. The Log still uses them to learn which objects were already being
+// deleted at that time.
 func (l *Log) Add(r dbfile.Record, from, to time.Time) error {
 	l.revision = r.Main
 	l.prefixes.Add(r)
@@ -247,10 +249,10 @@ func (l *Log) addWrite(r dbfile.Record, c *heldChange, o metav1.Object, before, 
 	l.held = append(l.held, c)
 }
 
-// isStatusUpdate reports whether a write is only a controller's bookkeeping.
+// isStatusUpdate reports whether a write is only a controller's bookkeeping, as opposed to a user's edit.
 //
-// A write by an unknown author may be a user's edit. It is treated as bookkeeping only in a terminating namespace,
-// where only controllers write.
+// If the author of the write is unknown, the write may be a user's edit, so the result is normally false. The exception is
+// a terminating namespace: only controllers write there, so the result is true.
 func (l *Log) isStatusUpdate(namespace string, author writer, before, now version) bool {
 	if author == (writer{}) {
 		_, ending := l.terminating[namespace]

@@ -10,11 +10,13 @@ import (
 // writer summarizes a managedFields entry: which program wrote to an object, and when it last did.
 type writer struct {
 	manager, subresource string
-	time                 time.Time // in whole seconds; zero for kubectl scale
+	time                 time.Time // in whole seconds; zero if the entry has no time, as after kubectl scale
 }
 
-// recent remembers the authors of the most recently changed objects. It is needed because timestamps have whole seconds, and so
-// cannot reveal a second write within the same second. Objects that were changed longer ago do not have this problem.
+// recent remembers the managedFields entries of the most recently changed objects, so that the next version of an object
+// can be compared with the previous version. The entries' timestamps alone cannot identify the author of a write if the
+// object was written twice in one second, because they have whole seconds. For objects that were changed longer ago, the
+// timestamps are enough.
 type recent struct{ newer, older map[string]authors }
 
 // maxRecent is the capacity of each of the two maps of recent authors. It exceeds the number of objects that a
@@ -60,8 +62,8 @@ func authorsOf(o metav1.Object, before authors, after time.Time) authors {
 		now.writers = append(now.writers, w)
 	}
 
-	// The author is the newest entry that the previous version did not have. The time alone is not enough, because two
-	// managers can write in the same second.
+	// To find the author, take the newest managedFields entry that the previous version of the object did not have.
+	// Comparing only the entries' times would not be enough, because two field managers can write in the same second.
 	for _, w := range now.writers {
 		if !slices.Contains(before.writers, w) && !w.time.Before(now.last.time) {
 			now.last = w

@@ -60,8 +60,9 @@ func (p *present) object(ctx context.Context, r dbfile.Record, d *Decrypter) (no
 	return now, err
 }
 
-// compare compares a stored object with its version in the running cluster. If the options Missing or Changed select
-// the object, compare turns it into a manifest and returns true.
+// compare compares an object from the snapshot with the same object in the running cluster. The object is wanted if the
+// cluster lacks it and o.Missing is set, or if it differs in the cluster and o.Changed is set. compare turns a wanted
+// object into a manifest, in place.
 func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions) (wanted bool, err error) {
 	now, err := e.present.object(ctx, r, o.Decrypter)
 	switch {
@@ -101,7 +102,8 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 // change only the fields that clients set. cleanForReplace therefore copies the owner references and controller annotations
 // from the existing object to o.
 func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
-	// Copy these values before o is modified, because both arguments may be the same object.
+	// Read the owners and annotations of the existing object before o is modified, because o and now may point to the same
+	// object.
 	owners := now.GetOwnerReferences()
 	annotations := now.GetAnnotations()
 

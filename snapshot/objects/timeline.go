@@ -24,7 +24,8 @@ type Timeline struct {
 	points []point // sorted by both revision and time
 }
 
-// point records the time at which a revision was written. The actual write may be up to a second later.
+// point pairs a revision with the renewal time in the Kubernetes Lease that the revision wrote. etcd may have written the
+// revision up to a second after that time.
 type point struct {
 	revision int64
 	time     time.Time
@@ -88,9 +89,11 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 	return &Timeline{longestInOrder(dropSkewedLeases(points))}, nil
 }
 
-// dropSkewedLeases finds the Leases whose times mostly contradict the other Leases, and removes all their points.
-// longestInOrder alone would miss two kinds of wrong time, because they are still in order: a time that is too early at the
-// start of the history, and a time that is too late at its end.
+// dropSkewedLeases removes all points of each Kubernetes Lease whose renewal times mostly contradict the times of the other
+// Leases.
+//
+// This complements longestInOrder, which removes only points that are out of order. A wrong time can still be in order: it
+// can be too early at the start of the history, or too late at the end of the history.
 func dropSkewedLeases(points []point) []point {
 	const skew = time.Minute
 
@@ -159,7 +162,9 @@ func keepEveryOther(points []point) []point {
 // longestInOrder returns the longest subsequence of points whose times never decrease. This drops the points from a
 // wrong clock, because they disagree with the other points.
 func longestInOrder(points []point) []point {
-	var ends []int                     // ends[n] is the index at which the best subsequence of length n+1 ends
+	// Among the ordered subsequences of length n+1 found so far, take the one with the earliest final time. ends[n] is the
+	// index of its last point.
+	var ends []int
 	before := make([]int, len(points)) // index of each point's predecessor in its subsequence
 	for i, p := range points {
 		n := sort.Search(len(ends), func(n int) bool { return points[ends[n]].time.After(p.time) })

@@ -31,7 +31,8 @@ func (l lineage) decide(p Policy, now time.Time) {
 	dated := l.where(func(d *Decision) bool { return !d.Started.IsZero() && !d.Started.After(now) })
 	ordinary := dated.where(func(d *Decision) bool { return !d.Emergency })
 	sound := ordinary.where(func(d *Decision) bool { return !d.failed() })
-	newestProven := sound.newest((*Decision).passed) // nil if no backup is proven
+	// newestProven is nil if none of these backups has passed a later verification or a test restore.
+	newestProven := sound.newest((*Decision).passed)
 
 	l.keepProtected(now)
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
@@ -45,8 +46,8 @@ func (l lineage) decide(p Policy, now time.Time) {
 		sound.keepByRule(r)
 	}
 	if p.Within > 0 {
-		// Measure from the newest ordinary backup that has not failed. That backup is always kept, so the next plan
-		// measures from the same time.
+		// Measure the period p.Within back from the newest backup that is not an emergency backup and has not failed a
+		// check. That backup is always kept, so the next call of Plan measures from the same time.
 		if len(sound) > 0 {
 			now = sound[0].Started
 		}
@@ -61,8 +62,9 @@ func (l lineage) decide(p Policy, now time.Time) {
 		d.KeepLog = true
 	}
 
-	// Call keepBeforeMoves only after KeepLog is set, so that a backup kept only for an address change does not get KeepLog. A
-	// change log can be shortened only from its start, so keeping the log after such a backup would retain 30 days of changes.
+	// keepBeforeMoves keeps the last backup before a change of the members' addresses, for 30 days. Call it only after the
+	// loop above, so that the loop does not set KeepLog on such a backup. A change log can be shortened only from its
+	// start, so KeepLog on that backup would retain 30 days of changes.
 	l.keepBeforeMoves()
 	l.keepDuplicates()
 	l.explain(newestProven)
@@ -131,7 +133,8 @@ func (l lineage) keepBeforeMoves() {
 	}
 }
 
-// keepUntilSuperseded keeps each failed or emergency backup, unless the given proven backup started later.
+// keepUntilSuperseded keeps each emergency backup, and each backup that has failed a check, unless newestProven started
+// later. newestProven is the newest backup that has passed a later verification or a test restore, or nil.
 func (l lineage) keepUntilSuperseded(newestProven *Decision) {
 	for _, d := range l {
 		if flaw := d.flaw(); flaw != "" && (newestProven == nil || !newestProven.Started.After(d.Started)) {
@@ -166,11 +169,12 @@ func (l lineage) keepWithin(within time.Duration, end time.Time) {
 	}
 }
 
-// keepMoments keeps the backups needed to restore any moment in a time window. The window starts the given duration
-// before the newest backup.
+// keepMoments keeps the backups that are needed to restore the cluster to any time within a window. The window starts the
+// given duration before the newest backup.
 //
-// For each unbroken log that overlaps the window, it keeps the last backup before the window, or else the log's first
-// backup. A backup without a log is kept if it lies in the window.
+// Each gapless part of the change log that overlaps the window needs one backup to be replayed on. Among the backups that
+// this part continues, keepMoments keeps the last one before the window, or the oldest one if all lie in the window. A
+// backup that no change log continues is kept if it lies in the window.
 func (l lineage) keepMoments(moments time.Duration) {
 	start := l[0].Started.Add(-moments)
 	bases := make(map[int64]*Decision) // the backup to keep for each log, keyed by the log's end time
@@ -206,8 +210,9 @@ func (l lineage) keepDuplicates() {
 	}
 }
 
-// explain adds a reason to each backup that is removed. newestProven may be nil, because all failed and emergency
-// backups are kept in that case.
+// explain adds a reason to each backup that will be removed. The reason for removing a failed or emergency backup names
+// newestProven, the newer backup that has passed a check. newestProven may be nil: in that case no failed or emergency
+// backup is removed, so it is never used.
 func (l lineage) explain(newestProven *Decision) {
 	for _, d := range l {
 		if d.Keep {

@@ -14,26 +14,30 @@ import (
 // gap does not remove older backups.
 type Policy struct {
 	Last    int // number of newest backups to keep, regardless of their dates
-	Hourly  int // an hour that repeats when the clock is set back counts twice
+	Hourly  int // hours to keep; an hour that repeats because the clock is set back counts as two hours
 	Daily   int
 	Weekly  int
 	Monthly int
 	Yearly  int
 
-	// Within keeps all backups that started at most this long before the newest ordinary backup that has not failed. It
-	// is not measured from the current time, so old backups survive if backups stop or the clock is wrong.
+	// Within keeps all backups from a period of this length. The period is measured back from the newest backup that is not
+	// an emergency backup and has not failed a check. It is not measured from the current time, so old backups survive if
+	// backups stop or the clock is wrong.
 	Within time.Duration
 
-	// Moments is the length of a time window in which every moment stays restorable. The window starts this long before
-	// the newest ordinary backup that has not failed, and has no end.
+	// Moments keeps the cluster restorable to any point in time within a window. The window starts this long before the
+	// newest backup that is not an emergency backup and has not failed a check. The window has no end.
 	//
-	// The rule keeps the fewest backups that cover the window together with the change log. Without a log, it keeps
-	// every backup in the window.
+	// The rule keeps the fewest backups from which replaying the change log reaches every point in the window. If there is
+	// no change log, it keeps every backup in the window.
 	Moments time.Duration
 
-	// Lineages is how long an earlier lineage of the cluster is kept after its end. The time is measured by backups: the
-	// lineage expires once the newest lineage has a trusted, proven backup that started at least this long after that end. Zero
-	// keeps earlier lineages forever.
+	// Lineages is how long the backups of an earlier lineage are kept. A lineage is one unbroken history of the cluster,
+	// and ends, for example, with a restore. Zero keeps earlier lineages forever.
+	//
+	// The time is measured by backups, not by the clock. An earlier lineage expires once the newest lineage has a backup
+	// that started at least this long after the earlier lineage ended. That backup must not be suspected of data loss, and
+	// must have passed a later verification or a test restore.
 	//
 	// [Plan] ignores this field. Package snapshot applies it.
 	Lineages time.Duration

@@ -42,12 +42,12 @@ type Backup struct {
 	// Revision is the backup's etcd revision. It identifies the newest data even if a clock was set back.
 	Revision int64
 
-	// IsBeforeMove means that the members have different addresses in the next backup. The next backup may therefore
-	// come from a clone of the machine.
+	// IsBeforeMove is true if this is the last backup before the members' addresses changed. Such a backup is kept, because
+	// the later backups may come from a clone of the machine instead of the original.
 	IsBeforeMove bool
 
-	// LogUntil is the end time of the unbroken change log that follows the backup, or zero if there is no such log.
-	// Backups with the same LogUntil share a log.
+	// LogUntil is the time up to which the change log holds every change made after this backup. It is zero if no change
+	// log continues the backup. Backups with the same LogUntil are continued by the same gapless part of the log.
 	LogUntil time.Time
 }
 
