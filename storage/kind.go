@@ -24,9 +24,9 @@ type Kind struct {
 	Credentials Credentials
 	Help        Help
 
-	// Parse validates a URL without opening the store, and returns two forms of the URL. The short form omits the settings that
-	// have their default value. The second form contains only the location: if it is equal for two stores, they hold the same
-	// objects.
+	// Parse validates a URL without opening the store, and returns two forms of the URL. The result named short omits the
+	// settings that have their default value. The result named place has only the settings that determine where objects are
+	// stored. Two URLs with the same place refer to the same objects.
 	Parse func(u *url.URL) (short, place string, err error)
 
 	// Opener returns the function that opens stores of this kind.
@@ -98,7 +98,8 @@ type Help struct {
 	// Summary, Examples and Text are the sections of the page "etcdha help SCHEME".
 	Summary, Examples, Text string
 
-	// Lock is a hint that shows the URL parameters for locking objects, and the prerequisites for locking.
+	// Lock is advice for a user who wants to lock objects against deletion. It names the URL parameters to set, and the
+	// prerequisites.
 	Lock string
 }
 

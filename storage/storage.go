@@ -59,11 +59,11 @@ type Object struct {
 // store that uploads in parts uses this size to choose the part size.
 type Sized interface{ MaxSize() int64 }
 
-// Lasting is an optional interface for a reader passed to Put. It means that others may rely on the object as soon as the
-// object exists.
+// Lasting is an optional interface for a reader passed to Put. It tells Put that others may rely on the new object as soon
+// as the object exists.
 //
-// If the context is done before the result is known, Put normally removes the object that it may have created. A Lasting object
-// is kept instead.
+// This matters if the context is done before Put knows whether the upload has succeeded. Put then normally removes the
+// object that it may have created. If the reader implements Lasting, Put keeps the object.
 type Lasting interface{ Lasting() }
 
 // Appended marks a reader passed to Put as a log entry. Log entries are numerous, fit into memory, and are read as soon

@@ -11,8 +11,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Delete removes a blob unless it is locked. It checks for a lock first, because an account with versioning may hide an
-// immutable blob without an error. A container-wide policy is detected only when the server refuses the deletion.
+// Delete removes a blob unless it is locked. It checks for a lock first, because an account with versioning may accept the
+// deletion of an immutable blob, and turn the blob into an old version. This check cannot see an immutability policy on the
+// whole container. Such a policy shows only when the server refuses the deletion.
 func (s *store) Delete(ctx context.Context, key string) error {
 	switch lock, err := s.Lock(ctx, key); {
 	case errors.Is(err, storage.ErrNotExist):

@@ -147,8 +147,9 @@ func (l *login) locate(s settings, c connection) error {
 // azcopyLogins maps the non-interactive values of AZCOPY_AUTO_LOGIN_TYPE to authentication methods.
 var azcopyLogins = map[string][]method{"SPN": {bySecret, byCertificate}, "MSI": {byManaged}, "WORKLOAD": {byWorkload}, "AZCLI": {byCLI}}
 
-// chooseMethod selects the first allowed authentication method that has credentials. A managed identity and the Azure
-// CLI login are used only on request, because a host may have them for another purpose.
+// chooseMethod selects the first allowed authentication method that has credentials. A managed identity and the Azure CLI
+// login are used only if the user has asked for them, because the host may have these credentials for something other than
+// backups.
 func (l *login) chooseMethod(ownSecrets bool) error {
 	allowed := []method{byKey, bySAS, bySecret, byCertificate, byWorkload}
 	switch azcopy := strings.ToUpper(firstEnv("AZCOPY_AUTO_LOGIN_TYPE")); {

@@ -117,7 +117,8 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	return err
 }
 
-// probeTier reports the access tier of a new blob. Put itself verifies a requested tier.
+// probeTier uploads a test blob and reports its access tier. If a tier is configured, probeTier need not compare the two,
+// because Put fails if the server did not apply that tier.
 func (s *store) probeTier(ctx context.Context, key string) (string, error) {
 	if err := s.Put(ctx, key, bytes.NewReader(make([]byte, bucket.MinColdSize))); err != nil {
 		return "", err
@@ -135,7 +136,8 @@ func (s *store) probeTier(ctx context.Context, key string) (string, error) {
 	}
 }
 
-// probeLock reports the immutability policy of a new blob. Put itself verifies a requested policy.
+// probeLock uploads a test blob and reports its immutability policy. If a policy is configured, probeLock need not compare
+// the two, because Put fails if the server did not apply that policy.
 func (s *store) probeLock(ctx context.Context, key string) (string, error) {
 	if err := s.Put(ctx, key, strings.NewReader(key)); err != nil {
 		return "", err

@@ -168,8 +168,9 @@ func hasMode(p properties, mode blob.ImmutabilityPolicySetting) bool {
 	return strings.EqualFold(string(value(p.ImmutabilityPolicyMode)), string(mode))
 }
 
-// discard removes the blob of a failed Put, but only if this upload created it. The check uses GET, because a failing
-// HEAD may be the reason for the cleanup. Errors are ignored, because Put is already failing.
+// discard removes the blob of a failed Put, but only if the blob's metadata shows that this upload created it. It reads the
+// metadata with GET instead of HEAD, because the Put may have failed precisely because HEAD requests fail. Errors are
+// ignored, because Put is already failing.
 func (u *upload) discard(ctx context.Context) {
 	found, err := u.blob(u.key).DownloadStream(ctx, nil)
 	if err != nil {

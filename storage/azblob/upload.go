@@ -105,7 +105,8 @@ func (u *upload) putBlocks(ctx context.Context, first []byte) error {
 	return u.commit(ctx, ids)
 }
 
-// stage uploads one block. It does not need [bucket.Lingering], because a block that arrives late does not change any blob.
+// stage uploads one block. If ctx is canceled, stage need not wait for the server's response (see [bucket.Lingering]),
+// because a block that reaches the server after the cancellation does not change any blob.
 func (u *upload) stage(ctx context.Context, id string, content []byte) error {
 	o := &blockblob.StageBlockOptions{}
 	if u.usesChecksum() {
@@ -149,8 +150,8 @@ func (u *upload) sum() []byte { return u.md5.Sum(nil) }
 
 func (u *upload) metadata() map[string]*string { return map[string]*string{idName: &u.in.ID} }
 
-// newBody returns a request body whose reads fail once ctx is done. The request's own context may last longer; see
-// [bucket.Lingering].
+// newBody returns a request body whose reads fail once ctx is done. The request itself may be sent with a different
+// context, which is canceled some seconds after ctx; see [bucket.Lingering].
 func newBody(ctx context.Context, content []byte) io.ReadSeekCloser {
 	return streaming.NopCloser(bucket.Body(content, func() error {
 		if ctx.Err() != nil {

@@ -45,8 +45,11 @@ func notDirError(name string, fi fs.FileInfo) error {
 	return fmt.Errorf("%s: %w", name, syscall.ENOTDIR)
 }
 
-// actAsOwnerOf calls [actAsOwner] for the cluster directory that contains key. Code outside this package must not run with the
-// owner's identity. So call the returned function before reading from a caller's reader or yielding to a caller's loop.
+// actAsOwnerOf calls [actAsOwner] for the cluster's directory, which is the first path element of key. The goroutine may
+// then access files as that directory's owner, until done is called.
+//
+// Code outside this package must not run as that owner. So call done before reading from an io.Reader that was passed to
+// the store, and before yielding from an iterator.
 func (s *Store) actAsOwnerOf(key string) (done func()) {
 	cluster, _, _ := strings.Cut(key, "/")
 	return actAsOwner(filepath.Join(s.root.Name(), cluster))

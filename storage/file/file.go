@@ -236,7 +236,8 @@ func (s *Store) delete(ctx context.Context, key string) error {
 		return unavailable(err)
 	}
 
-	// Sync even if the object was missing: an earlier Delete may have failed here.
+	// Sync the directory even if the object was already missing. An earlier Delete may have removed the file, and then
+	// failed to sync.
 	if err := s.syncDir(dir); err != nil {
 		return unavailable(err)
 	}

@@ -22,7 +22,9 @@ func actAsOwner(dir string) (done func()) {
 		dir = filepath.Dir(dir)
 	}
 
-	// access(2) checks the real user ID, so an enclosing call of actAsOwner does not affect the result.
+	// Do nothing if root owns the directory, or if this process is not denied access to it. This test also works in a
+	// nested call of actAsOwner: the outer call has changed only the file system IDs, and access(2) checks the real user
+	// ID.
 	if info.Uid == 0 || !errors.Is(unix.Access(dir, unix.R_OK|unix.X_OK), unix.EACCES) {
 		return func() {}
 	}

@@ -85,8 +85,9 @@ type pendingObject struct {
 	isRecord bool
 }
 
-// smallRecord is the maximum size in bytes of a [storage.Lasting] object that may use the disk space reserved for etcd.
-// Even on a nearly full disk, a job's failure must be recorded, and a stored backup needs its manifest.
+// smallRecord is a size limit in bytes. A [storage.Lasting] object up to this size may use the disk space that is otherwise
+// reserved for etcd. Such objects must be written even on a nearly full disk: they include the record of a failed job, and
+// the manifest of a backup whose data is already stored.
 const smallRecord = 64 << 10
 
 const fullHint = "the store is full: prune old backups, or add disk space"
@@ -149,7 +150,8 @@ func (s *Store) tryBegin(key string) (*pendingObject, error) {
 		return nil, writeError(err)
 	}
 
-	// The temporary name does not include the object's name, because the result could be too long.
+	// The temporary file's name does not include the object's name, because the combined name could be too long for the
+	// file system.
 	w := &pendingObject{key: key, dir: dir, name: path.Base(key), temp: "." + rand.Text() + tempSuffix}
 	_, err = dir.Lstat(w.name)
 	if err == nil {

@@ -96,7 +96,8 @@ func (p *prober) run(ctx context.Context) error {
 		{"create race", p.checkRace},
 		{"listing", p.checkListing},
 		{"removal", p.checkRemoval},
-		// This test comes last, because it writes a large object and may be skipped after earlier findings.
+		// The throughput test writes a large object. It comes last, because the results of the earlier tests decide whether
+		// it is skipped.
 		{"throughput", p.measureThroughput},
 	} {
 		if err := p.runStep(ctx, step); err != nil {

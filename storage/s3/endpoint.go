@@ -50,7 +50,9 @@ func (s *Store) blameEndpoint(err error) error {
 	case endsWithBucket && !isUnrelated:
 	case path != "" && isCertain: // the server mistook part of the endpoint's path for the bucket name
 		corrected.Path = ""
-	case beginsWithBucket && isCertain: // the host name alone proves nothing: many servers are named after their bucket
+	case beginsWithBucket && isCertain:
+		// The host name starts with the bucket name. That alone does not prove a mistake, because many servers are named
+		// after their bucket. So this case also requires isCertain.
 		corrected.Host = host
 	default:
 		return err

@@ -48,8 +48,8 @@ func (s *Store) checksumMode(missing missingFeatures) types.ChecksumMode {
 	return ""
 }
 
-// Each list holds the fallbacks for one type of request, in the order in which they are tried. A fallback is a set of
-// features to omit.
+// These lists say how to retry a request that the server has rejected. There is one list for each type of request. Each
+// element is a set of S3 features to omit in one retry, and the elements are tried in order.
 var (
 	putFallbacks      = []missingFeatures{{checksum: true}, {condition: true}, {condition: true, checksum: true}}
 	createFallbacks   = []missingFeatures{{wholeSum: true}, {checksum: true}}
@@ -135,7 +135,9 @@ func withFallbacks[T any](s *Store, fallbacks []missingFeatures, send func(missi
 
 		omitted = omitted.union(known)
 		out, err := send(omitted)
-		if isRefused(err) || omitted.condition && code(err) == codeDenied { // a bucket policy can require If-None-Match
+		// Try the next fallback if the server rejects this one, too. That includes AccessDenied for a request without
+		// If-None-Match, because a bucket policy can require this header.
+		if isRefused(err) || omitted.condition && code(err) == codeDenied {
 			continue
 		}
 

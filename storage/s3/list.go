@@ -172,7 +172,8 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 
 		switch since, err := s.lastActivity(ctx, u); {
 		case code(err) == codeNoSuchUpload: // the upload was completed or aborted in the meantime
-		case code(err) == codeDenied: // skip the upload, because it may still be active
+		case code(err) == codeDenied:
+			// Without permission to list the parts, it is unknown whether the upload is still active, so skip it.
 			s.warnOfRight(missingRightError(rightToListParts))
 		case err != nil:
 			return nil, fmt.Errorf("list parts of %s: %w", key, storageError(ctx, err))
@@ -243,8 +244,11 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 	}
 }
 
-// uploadsPage requests one page of multipart uploads. versitygw 1.8 rejects its own upload ID marker. In that case, the
-// listing continues at the next key, and a later prune finds the skipped uploads.
+// uploadsPage requests one page of multipart uploads.
+//
+// versitygw 1.8 rejects the UploadIdMarker that it returned with the previous page. uploadsPage then repeats the request
+// without that marker, so the listing continues at the next key. This can skip uploads of the previous key, which a later
+// prune will find.
 func (s *Store) uploadsPage(ctx context.Context, in s3.ListMultipartUploadsInput) (*s3.ListMultipartUploadsOutput, error) {
 	page, err := s.client.ListMultipartUploads(ctx, &in)
 	if isRefused(err) && in.UploadIdMarker != nil {

@@ -190,7 +190,8 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 	return lock + ": the test objects cannot be deleted until then", nil
 }
 
-// putAndHead uploads a small object and returns its metadata. Put itself verifies the requested encryption and lock.
+// putAndHead uploads a small object and returns its metadata. The caller need not check that the server applied the
+// configured encryption and lock, because Put fails otherwise.
 func (s *Store) putAndHead(ctx context.Context, key string) (*s3.HeadObjectOutput, error) {
 	if err := s.Put(ctx, key, strings.NewReader(key)); err != nil {
 		return nil, err

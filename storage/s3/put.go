@@ -96,10 +96,11 @@ func (u *upload) outcome(ctx context.Context, sendErr error) error {
 // owns reports whether this upload created the object with this metadata.
 func (u *upload) owns(metadata map[string]string) bool { return metadata[idName] == u.in.ID }
 
-// discard removes the object of a failed Put. In a versioned bucket, a locked object is only hidden.
+// discard removes the object that a failed Put may have created. If the bucket is versioned and the object is locked, the
+// object survives as an old version.
 //
-// It first checks that this upload created the object, because some servers let another writer replace it. The check
-// uses GET, because a failing HEAD may be the reason for the cleanup.
+// discard first checks that this upload created the object, because some servers let another writer replace it. The check
+// uses GET instead of HEAD, because the Put may have failed precisely because HEAD requests fail.
 func (u *upload) discard(ctx context.Context) {
 	if !u.commitSent {
 		return

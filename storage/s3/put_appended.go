@@ -8,8 +8,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// putAppended implements Put for a [storage.Appended] reader. The first call verifies the object as usual, and also
-// tests whether the server enforces conditional writes. If it does, later calls need only one request.
+// putAppended implements Put for a [storage.Appended] reader. The first call checks the stored object as a normal Put does.
+// It also tests whether the server refuses to overwrite an object when If-None-Match is set. If the server refuses, later
+// calls need only one request.
 func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error {
 	exclusive := s.server.exclusive.Load()
 	trusted := exclusive != nil && *exclusive && !s.server.knownMissing().condition

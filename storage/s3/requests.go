@@ -173,8 +173,8 @@ func rejectLateAttempt(ctx context.Context, in middleware.FinalizeInput, next mi
 	return next.HandleFinalize(ctx, in)
 }
 
-// newBody returns a request body whose reads fail once ctx is done. The request's own context lasts longer; see
-// [bucket.Lingering].
+// newBody returns a request body whose reads fail once ctx is done. The request itself is sent with a different context,
+// which is canceled some seconds after ctx; see [bucket.Lingering].
 func newBody(ctx context.Context, content []byte) io.ReadSeeker {
 	return bucket.Body(content, func() error {
 		if ctx.Err() != nil {

@@ -38,7 +38,7 @@ func (s *Store) MayLock(ctx context.Context) (bool, error) {
 }
 
 // firstPageSize is the size of the first page when a version listing starts after a given key. It is small, because the
-// caller uses such listings to skip through millions of versions.
+// caller skips through millions of versions by reading a few entries and then starting a new listing further ahead.
 const firstPageSize = 16
 
 // Versions implements [storage.Versioner].

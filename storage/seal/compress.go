@@ -107,8 +107,9 @@ func (c *compressor) Close() error {
 	return c.table.Close()
 }
 
-// precompressed is the encoder for the seekable writer. It ignores its input and returns the oldest frame, which is
-// already compressed.
+// precompressed takes the place of a zstd encoder in the writer of the seekable zstd format. The compressor has already
+// compressed each frame itself. So precompressed ignores its input, and returns the compressed bytes of the oldest frame
+// that was not written yet.
 type precompressed struct{ c *compressor }
 
 func (p precompressed) EncodeAll(_, _ []byte) []byte { return p.c.frames[p.c.next].compressed }

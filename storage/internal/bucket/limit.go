@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// turnsPerSecond is the number of writes into which one second's byte budget is divided. Connections take turns to
-	// write, first come, first served. A small request therefore waits for only one write of each upload, and no
-	// connection looks idle to the server.
+	// turnsPerSecond sets the size of one rate-limited write: the bytes allowed per second are divided into this many
+	// writes. Connections take turns to write, first come, first served. A small request therefore waits for at most one
+	// write of each running upload. Also, no connection waits so long that the server considers it idle.
 	turnsPerSecond = 20
 
 	// maxTurn is the maximum size of one rate-limited write in bytes. It exceeds the size of net/http's writes.

@@ -27,9 +27,11 @@ func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 // callerKey is the context key under which [Lingering] stores the caller's original context.
 type callerKey struct{}
 
-// Late returns the error of the original context that was passed to [Lingering]. It returns nil if ctx does not come
-// from Lingering. Once Late returns an error, do not retry the request: the server could process the retry after the
-// cleanup.
+// Late takes a context from [Lingering], and returns the error of the original context that was passed to Lingering. For
+// any other context, it returns nil.
+//
+// Once Late returns an error, do not retry the request. The canceled Put is about to remove what it has uploaded, and the
+// server could process the retry after that removal.
 func Late(ctx context.Context) error {
 	if caller, ok := ctx.Value(callerKey{}).(context.Context); ok {
 		return caller.Err()
@@ -37,10 +39,11 @@ func Late(ctx context.Context) error {
 	return nil
 }
 
-// Body returns a request body for use with a [Lingering] context. Reads fail as soon as the callback returns an error.
+// Body returns a request body for use with a [Lingering] context. Each read first calls stopped, and fails if stopped
+// returns an error.
 //
-// The exception is net/http's final read, which comes after all content was sent. Failing that read would make the client
-// abandon the request, although the server still processes it.
+// After all content has been sent, net/http reads the body once more. This final read never fails in that way. A failure
+// would make the client abandon the request, although the server still processes it.
 func Body(content []byte, stopped func() error) io.ReadSeeker {
 	return &body{bytes.NewReader(content), stopped}
 }

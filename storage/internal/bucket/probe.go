@@ -19,7 +19,7 @@ type Test struct {
 	Try   func(ctx context.Context, key string) (string, error)
 }
 
-// Optional wraps the error of a test if the missing feature is not required.
+// Optional wraps the error of a failed [Test] to say that the store lacks a feature that is not required.
 type Optional struct{ Err error }
 
 func (o Optional) Error() string { return o.Err.Error() }

@@ -34,14 +34,15 @@ const (
 	partSeconds = 10
 )
 
-// planParts returns the part size and the number of buffers for an upload. maxSize is the expected size of the object,
-// or 0 if unknown. The plan allows for twice that size, because a db can grow while it is streamed.
+// planParts returns the part size and the number of part buffers for an upload. maxSize is the expected size of the object,
+// or 0 if unknown. The parts are large enough for an object of twice that size, because a db can grow while it is streamed.
 //
-// Objects up to 40 GB get 5 buffers of 8 MiB. Up to 80 GB, the buffers fit into maxBuffers. For larger objects, even
-// the minimum of 2 buffers can exceed maxBuffers.
+// Objects up to 40 GB get 5 buffers of 8 MiB. Larger objects get fewer, larger buffers, whose total size stays within the
+// memory limit maxBuffers for objects up to 80 GB. Beyond that, the total can exceed the limit, because the number of
+// buffers does not drop below 2.
 //
-// Concurrent parts share the rate limit perSecond, where 0 means no limit. Under a low limit, parts are therefore as
-// small as possible and are sent one at a time.
+// perSecond is the rate limit in bytes per second, or 0 for none. Parts that are sent concurrently share this rate. So
+// under a low limit, parts are as small as possible and are sent one at a time.
 func planParts(maxSize, perSecond int64) (size int64, buffers int) {
 	needed := maxSize/(maxParts/2) + 1
 	size = max(defaultPart, needed)
