@@ -12,8 +12,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// logPeriod is the time between two reads of an up-to-date change log. A read costs one listing, plus one request for
-// each of up to 112 unmerged segments.
+// logPeriod is the time between two reads of an up-to-date change log. A read is expensive. It costs one listing, plus
+// one request for each small log file that has not been merged into a larger file yet. There can be 112 such files.
 const logPeriod = 5 * time.Minute
 
 // cachedLog is the last known state of a store's change log. It is immutable.
@@ -34,8 +34,8 @@ func (k *cachedLog) isFresh(backups []*cachedBackup, now time.Time) bool {
 // forgetLog makes the next observation read the change log again.
 func (v *cache) forgetLog() { v.logChanged.Store(true) }
 
-// refreshLog reads the change log of the newest lineage, unless the cached state is fresh. backups lists the restorable
-// ordinary backups, oldest first.
+// refreshLog reads the change log that belongs to the cluster's newest series of backups, unless the cached state is
+// fresh. backups lists the restorable backups, oldest first, without emergency backups.
 func (w *Worker) refreshLog(ctx context.Context, s *configuredStore, backups []*cachedBackup) error {
 	changed := s.cache.logChanged.Swap(false)
 	if k := s.cache.log.Load(); k != nil && !changed && k.isFresh(backups, w.Now()) {
@@ -87,7 +87,8 @@ func (w *Worker) readLog(ctx context.Context, s *configuredStore, backups []*cac
 	if complete := h.Complete(); complete.Before(k.Until) {
 		k.Until = complete
 	}
-	if isLocked, _ := h.IsLocked(ctx); isLocked && !k.Broken { // on error, the log is reported as unlocked
+	// If IsLocked fails, the log is reported as having no object lock.
+	if isLocked, _ := h.IsLocked(ctx); isLocked && !k.Broken {
 		k.Locked = k.Until
 	}
 
@@ -98,11 +99,11 @@ func (w *Worker) readLog(ctx context.Context, s *configuredStore, backups []*cac
 	return k, err
 }
 
-// coverage returns the newest period that a change log covers, and the holes before that period. The period ends where
-// the log ends.
+// coverage returns the newest period to which a change log can restore the cluster, and the gaps before that period. The
+// returned period ends where the log ends.
 //
-// The argument joined holds the periods of the log merged with those of the backups. The revision history inside a
-// backup can extend a period or close a hole.
+// The argument log holds the periods that the change log alone covers. The argument joined also includes the periods that
+// the backups cover. A backup contains older revisions too, so it can extend a period or close a gap.
 func coverage(log, joined []snapshot.Period) (newest status.Period, holes []status.Period) {
 	var before snapshot.Period
 	for i, p := range log {
@@ -118,8 +119,8 @@ func coverage(log, joined []snapshot.Period) (newest status.Period, holes []stat
 	return newest, holes
 }
 
-// addLogSizes fills in the change log size of each earlier lineage. Nothing writes to these logs, so a size is cached
-// until the backups of its lineage change.
+// addLogSizes fills in the size of the change log for each past lineage (an earlier history of the cluster). Nothing
+// writes to these logs any more, so each size is cached until the backups of its lineage change.
 func (w *Worker) addLogSizes(ctx context.Context, s *configuredStore, earlier []status.Lineage) {
 	for i, l := range earlier {
 		if size, ok := s.cache.logSizes.Load(l); ok {

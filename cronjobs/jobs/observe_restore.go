@@ -14,7 +14,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// cachedRestore is the predicted result of a restore. It is immutable, and valid while the stores match states.
+// cachedRestore is the predicted result of a restore. It is immutable. Its states field describes the stores at the time
+// of the prediction, and the prediction is valid as long as that description holds.
 type cachedRestore struct {
 	status.Restore
 	states []storeState
@@ -22,8 +23,10 @@ type cachedRestore struct {
 
 // storeState holds the properties of a store that affect which backup a restore starts from.
 type storeState struct {
-	store           *configuredStore
-	latest, other   string // ids of the newest backups of this cluster, and of another cluster with the same name
+	store *configuredStore
+	// latest is the id of this cluster's newest backup. other is the id of the newest backup of another cluster with the
+	// same name.
+	latest, other   string
 	backups, unread int
 	isBroken        bool
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// witnessWait is how long findCutOff waits for a sign that the cluster is still serving. It is long enough for a
-// capture to write one segment to a bucket. Only the first observation of an outage waits.
+// witnessWait is how long findCutOff waits for a sign that the cluster is still serving. In this time, a daemon on
+// another host can write one file of the change log to a bucket. findCutOff waits only when it first sees an outage.
 const witnessWait = 15 * time.Second
 
 // findCutOff returns the names of the leaderless members if the rest of the cluster is still serving, and otherwise "".
@@ -74,8 +74,8 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 
 func (w *Worker) isOnHost() bool { return w.cluster.Local != "" || w.cluster.OfHost }
 
-// readPulse returns the cluster's most recent sign of activity in the stores. It skips stores whose cached state has an
-// error, because they may hang.
+// readPulse searches the stores for the most recent sign that the cluster was running. It skips stores whose last read
+// failed, because they may hang.
 func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()

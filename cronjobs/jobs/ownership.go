@@ -27,14 +27,15 @@ type ownership struct {
 	snapshot.Ownership
 	checkedAt   time.Time
 	fingerprint string          // changes when the store's backups change
-	checked     map[string]bool // ids of the backups that the decision covered
+	checked     map[string]bool // ids of the backups that were examined
 }
 
-// covers reports whether o is still valid for the given backups. If it is, the caller need not ask the cluster again,
-// which is slow when a member hangs.
+// covers reports whether the cached decision o is still valid for the given backups. If so, the caller need not query the
+// cluster again, which is slow when a member hangs.
 //
-// Any new backup could come from a clone of the cluster. That is unlikely if the backup has the known lineage and no
-// newer raft term. Such a backup may stay unchecked for up to [ownerPeriod].
+// A backup that o has not examined normally invalidates o, because a clone of the cluster could have written it. But a
+// clone is unlikely if the backup has the same lineage (history of the cluster) as o, and no newer raft term. With such a
+// backup, o stays valid for up to [ownerPeriod].
 func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
 	if o.Newest == nil || !o.Newest.Trusted() || len(o.Others) > 0 {
 		return false
@@ -97,8 +98,8 @@ func (w *Worker) findOwner(ctx context.Context, v *openedStore, found []*cachedB
 	return nil
 }
 
-// askOwner queries the live cluster to decide which backups belong to it. If the cluster is unreachable or has no
-// leader, the last known lineage is used.
+// askOwner queries the live cluster to decide which backups belong to it. If the cluster is unreachable or has no leader,
+// askOwner assumes that the cluster still has the lineage (series of backups) found by the previous decision.
 func (w *Worker) askOwner(ctx context.Context, v *openedStore, backups []*snapshot.Backup) (*snapshot.Ownership, error) {
 	connecting, cancel := context.WithTimeout(ctx, 3*ownerTimeout)
 	defer cancel()

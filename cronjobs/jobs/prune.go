@@ -106,12 +106,13 @@ func (p *pruner) removeBackups(ctx context.Context) error {
 	}})
 }
 
-// extendLocks renews the locks of the backups that stay, if the configuration asks for that.
+// extendLocks extends the object locks of the backups that pruning keeps, if the configuration asks for that.
 func (p *pruner) extendLocks(ctx context.Context) (err error) {
 	store, can := p.store.raw.(storage.LockExtender)
 	if wanted := p.cluster.ExtendLocks && p.store.hasLocks; wanted && can && p.plan != nil {
 		p.extended, err = p.plan.ExtendLocks(ctx, store, func(id string) bool {
-			// Skip backups that were deleted or overwritten, because their object keys now refer to other versions.
+			// Skip backups that someone has deleted or overwritten. Their object keys no longer refer to the object
+			// versions that hold the backup.
 			return slices.ContainsFunc(p.store.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.ID == id })
 		})
 	}
@@ -138,7 +139,9 @@ func (p *pruner) removeRecords(ctx context.Context) error {
 
 			err := p.store.RemoveJobRecord(ctx, r)
 			if errors.Is(err, storage.ErrLocked) {
-				break // newer records are locked for even longer
+				// An object lock still protects this record. The remaining records are newer, so their locks end even
+				// later.
+				break
 			}
 			if err != nil {
 				return fmt.Errorf("remove record: %w", err)

@@ -60,7 +60,8 @@ func (w *Worker) reachStore(ctx context.Context, s *configuredStore) error {
 	newest := all[len(all)-1]
 	r, err := v.Store.Open(ctx, path.Join(v.Cluster, newest.lineage, "snapshots", newest.id, "manifest.json"))
 	if err != nil {
-		// Only a listing shows whether the backup was removed, because S3 can return 403 for a missing key.
+		// The backup may have been removed. The error does not tell, because S3 can return 403 for a missing key, so
+		// check with a listing.
 		if gone, listErr := w.catalog(v.uncached).Gone(ctx, newest.manifest); !gone {
 			return cmp.Or(listErr, err)
 		}

@@ -10,8 +10,9 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// MayPass reports whether a job is worth another run. For audit, a finding must have been fixed. For verify-foreign,
-// the other backup tool must have a new snapshot. For defrag, no member may still need a defragmentation.
+// MayPass reports whether a failed job might pass if it ran again. An audit might pass if one of its findings was fixed.
+// verify-foreign might pass if the other backup tool has a new snapshot. defrag might pass if no member needs a
+// defragmentation any more.
 func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
 	mayPass, _ := callOrAbandon(ctx, w.Log, 0, func() (bool, error) { // on error, assume that the job would still fail
 		switch {

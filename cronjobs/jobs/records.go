@@ -16,8 +16,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Last implements [cronjobs.Records]. It returns the newest record in any store, and fails only if no store can be
-// read. It also copies the record to the stores that lack it, because they may be the only readable stores next time.
+// Last implements [cronjobs.Records]. It returns the newest record in any store, and fails only if no store can be read.
+// It also copies that record to the stores that lack it, so that the next call finds the record even if only those stores
+// are readable.
 func (w *Worker) Last(ctx context.Context, job jobname.Name) (*status.Record, error) {
 	all, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (*lastRecord, error) {
 		return w.lastIn(ctx, s, job)
@@ -49,8 +50,8 @@ type lastRecord struct {
 	record *status.Record // nil if the store has no record of the job
 }
 
-// replicateRecord copies r to the stores that lack it. It needs no lock, because the record is valid no matter which
-// instance is active.
+// replicateRecord copies r to the stores that lack it. The caller need not hold the election lock, because the record is
+// valid no matter which daemon runs the jobs.
 func (w *Worker) replicateRecord(ctx context.Context, r status.Record, all []*lastRecord) {
 	results := queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
 		i := slices.IndexFunc(all, func(in *lastRecord) bool { return in.store == s })
@@ -76,8 +77,8 @@ func supersedes(r, other *status.Record) bool {
 	return other.Etcdha == ""
 }
 
-// lastIn returns a job's newest record in a store, ignoring records dated in the future. A damaged record is returned
-// as a failed run: its file name shows that the slot was run, but the result is unknown.
+// lastIn returns a job's newest record in a store, ignoring records dated in the future. A damaged record is returned as
+// a failed run. The record's file name still shows that the scheduled run took place, but its result is unknown.
 func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Name) (*lastRecord, error) {
 	v, err := w.openStore(ctx, s)
 	if err != nil {
@@ -102,7 +103,8 @@ func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Nam
 	}
 
 	if err == nil && changesOlderBackups(job) {
-		// The job may have run on another instance, so cached listings from before its end are stale.
+		// This job changes existing backups, and another daemon may have run it. Discard the listings that were cached
+		// before the job finished.
 		s.cache.listings.invalidate(r.Finished)
 	}
 
@@ -116,13 +118,15 @@ func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Nam
 	return &lastRecord{store: s, record: r}, err
 }
 
-// Unrecorded implements [cronjobs.Records]. It builds the job record for a backup that has none: the instance that took
-// the backup was killed, or has not written the record yet. The instance name is left empty. The missed runs are
-// counted again for the record of the next run.
+// Unrecorded implements [cronjobs.Records]. It builds a job record for a backup that has none. This happens if the daemon
+// that took the backup was killed, or has not written the record yet. The built record has no instance name. The missed
+// runs that it counts are counted again in the record of the next run.
 //
-// The backup must be in every readable store. Otherwise the scheduled run is repeated, and copies the backup to the
-// other stores. A backup that started before the last run ended belongs to the last run, even if that run lasted past
-// the next scheduled time.
+// Unrecorded returns nil if a readable store lacks the backup. The scheduled run is then repeated, which copies the
+// backup to that store.
+//
+// Unrecorded also returns nil if the backup started before the last recorded run ended. Such a backup belongs to that
+// run, even if the run lasted past the next scheduled time.
 func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error) {
 	var backup *cachedBackup
 	var backups []*cachedBackup // from all stores
@@ -158,8 +162,8 @@ func (w *Worker) ordinary(all []*cachedBackup) []*cachedBackup {
 	})
 }
 
-// countMissed returns how many scheduled times have no backup, counting those between last.Slot and the given slot. It
-// returns 0 if last is nil.
+// countMissed counts the scheduled times between last.Slot and slot for which no backup was taken. It returns 0 if last
+// is nil.
 func (w *Worker) countMissed(last *status.Record, slot time.Time, backups []*cachedBackup) int {
 	if last == nil {
 		return 0

@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// alertsKey returns the etcd key that holds the alerts. The key shares the election's prefix. The election ignores it,
-// because its value has no cluster id.
+// alertsKey returns the etcd key that holds the alerts. The key has the same prefix as the keys of the daemons' election.
+// The election code ignores this key, because it considers only values that contain a cluster id.
 func (r *Registry) alertsKey() []byte { return []byte(r.prefix + "alerts") }
 
 // ReadAlerts returns the value written by [Registry.WriteAlerts], and its revision. Both are zero if etcd holds no alerts.

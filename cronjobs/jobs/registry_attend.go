@@ -14,8 +14,9 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// Attend implements [election.Registry]. It first queries the id of the local member, if any, because the instances are
-// ordered by member id. The returned entry becomes invalid if the local member is replaced.
+// Attend implements [election.Registry]. It registers this daemon in etcd as a candidate for the election. Candidates are
+// ordered by the id of the etcd member on their host, so Attend first queries that id, if the host has a member. The
+// returned registration becomes invalid if that member is replaced.
 func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 	self, _, err := r.identify(ctx)
 	if err != nil {
@@ -59,10 +60,10 @@ func (r *Registry) identify(ctx context.Context) (self election.Instance, inAlar
 	return self, inAlarm, nil
 }
 
-// errMoved means that the entry names a member that is no longer on this host.
+// errMoved means that a daemon's registration in etcd names a member that is no longer on this host.
 var errMoved = errors.New("the registered etcd member is no longer on this host")
 
-// localEntry is the attendance list entry of an instance that has a local member.
+// localEntry is the election registration of a daemon whose host runs an etcd member.
 type localEntry struct {
 	election.Lock
 	moved     atomic.Bool
@@ -85,8 +86,9 @@ func (e *localEntry) Release(ctx context.Context) error {
 	return e.Lock.Release(ctx)
 }
 
-// follow marks e as moved when the local member is replaced. It checks once per lease duration. During an alarm, the
-// entry stays valid, because etcd could not create a new entry.
+// follow sets e.moved when the etcd member on this host is replaced, which invalidates the registration e. It checks once
+// per lease duration. While etcd has an alarm, follow leaves e valid, because etcd would refuse to write a new
+// registration.
 func (r *Registry) follow(ctx context.Context, e *localEntry, member uint64) {
 	for timer.Sleep(ctx, r.LeaseDuration) == nil {
 		if self, inAlarm, err := r.identify(ctx); err == nil && self.Member != member && !inAlarm {

@@ -12,8 +12,9 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Freed implements [election.Registry]. If no member responds, it waits for a lease duration before it returns an
-// error. This is longer than an etcd leader election takes.
+// Freed implements [election.Registry]. It waits until the election lock is free or has a new holder. If the members stop
+// responding, Freed keeps trying for one lease duration before it returns an error. That is long enough for etcd to elect
+// a new leader.
 func (r *Registry) Freed(ctx context.Context) error {
 	first, err := r.readLock(ctx)
 	if err != nil || first == nil {
@@ -35,7 +36,8 @@ func (r *Registry) Freed(ctx context.Context) error {
 			return err
 		}
 
-		// Once per lease duration, check whether the lock's key has outlived its lease.
+		// Once per lease duration, check whether the lock's lease has expired although its key still exists. The lock
+		// then counts as free.
 		answered = r.Now()
 		if answered.Sub(leaseChecked) >= r.LeaseDuration {
 			leaseChecked = answered

@@ -59,8 +59,9 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *openedStore, b *snapshot.B
 	return fmt.Sprintf("%s restored and compared in %.1f s", b.ID, w.Now().Sub(began).Seconds()), nil
 }
 
-// findRehearsed returns the id of a backup that has passed a rehearsal since the scheduled time slot, or "". It
-// considers the given latest backup, and any backup of the same lineage that was taken since that time.
+// findRehearsed returns the id of a backup that has passed a rehearsal since slot, the run's scheduled time. It returns
+// "" if there is none. The candidates are the backup latest, and the backups taken since slot from the same history
+// (lineage) of the cluster.
 func (w *Worker) findRehearsed(ctx context.Context, v *openedStore, latest *snapshot.Backup, slot time.Time) (string, error) {
 	all, err := v.Index(ctx)
 	if err != nil {
@@ -89,8 +90,8 @@ func (w *Worker) findRehearsed(ctx context.Context, v *openedStore, latest *snap
 	return "", nil
 }
 
-// latest returns the newest backup of the current lineage. It asks the cluster only if the store
-// has several lineages.
+// latest returns the newest backup from the cluster's current history (lineage). If the store has backups from several
+// histories, latest queries etcd to find out which history is current.
 func (w *Worker) latest(ctx context.Context, v *openedStore) (*snapshot.Backup, error) {
 	var connectErr error
 	live := func(ctx context.Context) *pb.StatusResponse {
@@ -119,8 +120,8 @@ func (w *Worker) latest(ctx context.Context, v *openedStore) (*snapshot.Backup, 
 	return nil, err
 }
 
-// singleSource returns a restore source that consists of only one store. Each store is rehearsed separately, so a real
-// restore works whichever store it chooses.
+// singleSource returns a restore source that consists of only one store. A real restore may use any of the stores, so
+// each store must pass a rehearsal on its own.
 func (w *Worker) singleSource(catalog *snapshot.Catalog) *source.Stores {
 	return &source.Stores{Open: []source.Store{{URL: catalog.Store.String(), Catalog: catalog}}, Log: w.Log}
 }

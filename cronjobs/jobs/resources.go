@@ -45,7 +45,7 @@ func (w *Worker) observeEtcdDisks(ctx context.Context, id string) (seen []status
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
 
-	// Ignore a timeout, because the member's health check reveals a hung disk.
+	// This call times out if a disk hangs. Ignore that error, because the member's health check reports the problem.
 	disks, _ := callOrAbandon(ctx, w.Log, 0, func() ([]diskspace.Disk, error) {
 		return diskspace.OfEtcd(cmp.Or(cluster, w.id.Load()), w.cluster.Local != "" || w.cluster.DataDir != ""), nil
 	})

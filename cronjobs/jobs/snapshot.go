@@ -85,8 +85,8 @@ func (w *Worker) newSnapshotRun(ctx context.Context, run cronjobs.Run) (*snapsho
 		return nil, err
 	}
 
-	// The configuration may name only the local member, which may be cut off from the rest. Contact the other members
-	// only if there is no leader, because each unreachable member costs seconds.
+	// The configuration may name only the local member, and that member may be cut off from the others. So if no leader
+	// was found, contact the other members too. Avoid this otherwise, because each unreachable member costs seconds.
 	if !cluster.HasLeader() {
 		cluster.Discover(ctx)
 	}
@@ -136,7 +136,7 @@ func (s *snapshotRun) scanStore(ctx context.Context, store *configuredStore) (*s
 }
 
 // find returns a store's newest backup for the current scheduled run, or nil. The backup must match the current
-// configuration. Most backups are older than the scheduled time, and are not read.
+// configuration. To save requests, find does not read backups that began before the run's scheduled time.
 func (s *snapshotRun) find(ctx context.Context, v *openedStore) (*snapshot.Backup, error) {
 	all, err := v.listChecked(ctx)
 	if err != nil {
@@ -161,7 +161,7 @@ func (s *snapshotRun) find(ctx context.Context, v *openedStore) (*snapshot.Backu
 			continue
 		}
 
-		// Accept the backup only if it belongs to the live cluster's lineage.
+		// Accept the backup only if it comes from the running cluster's current history (its lineage).
 		if own, err := v.newestInLineage(ctx, s.cluster.Newest()); err != nil || own != nil && own.Cluster.Lineage == l.Lineage {
 			return b, err
 		}
@@ -187,8 +187,9 @@ func (w *Worker) matchesConfig(l snapshot.Listing, b *snapshot.Backup) bool {
 	return slices.Equal(actual, configured)
 }
 
-// copy copies this run's existing backup to the stores that lack it. It returns the stores that need a new backup
-// instead. A store needs one if no intact backup exists, or if an interrupted save has left objects under the same id.
+// copy copies a backup that some store already has for this run to the stores that lack it. It returns the stores for
+// which a new snapshot must be taken instead. That is necessary if no store has an intact backup to copy, or if an
+// interrupted save has left objects with the backup's id in the destination.
 func (s *snapshotRun) copy(ctx context.Context, lacking []*openedStore) (left []*openedStore) {
 	have := s.stored
 	if len(have) == 0 {

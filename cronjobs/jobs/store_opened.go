@@ -22,8 +22,8 @@ type openedStore struct {
 	cache *cache
 	calls *callTracker
 
-	// raw is the underlying store, without hidden objects or hang detection. It gives access to the optional interfaces
-	// of buckets, which have their own timeouts.
+	// raw is the underlying store, without the wrappers that detect hangs and reveal deleted object versions. It gives
+	// access to the optional interfaces of buckets. A bucket has its own timeouts.
 	raw storage.Store
 
 	// uncached is like the catalog's store, but its listings bypass the cache.
@@ -35,7 +35,8 @@ type openedStore struct {
 // wrapError adds the name of the store to an error.
 func (v *openedStore) wrapError(err error) error { return withStoreName(v.name, err) }
 
-// newestInLineage returns the newest backup in the current lineage of m's cluster, or nil.
+// newestInLineage returns the newest backup from the current history (lineage) of the cluster that member m belongs to,
+// or nil.
 func (v *openedStore) newestInLineage(ctx context.Context, m *snapshot.Member) (*snapshot.Backup, error) {
 	own, err := v.Whose(ctx, m, nil)
 	if err != nil {
@@ -69,8 +70,8 @@ func (v *openedStore) checkEmpty(ctx context.Context, listed []snapshot.Listing)
 		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 
-// checkMount returns an error if an empty disk has replaced the store's disk. It lists all backups only if the newest
-// cached backup is gone.
+// checkMount returns an error if an empty disk has replaced the store's disk. It first checks whether the newest known
+// backup still exists. Only if that backup is gone does it list the whole store.
 func (v *openedStore) checkMount(ctx context.Context) error {
 	_, seen := v.cache.contents()
 	if len(seen) == 0 {

@@ -23,8 +23,8 @@ type reopeningStore struct {
 	opened time.Time
 }
 
-// reopenAfter is how long an opened store is reused. Reuse limits the number of open directories, which only the
-// garbage collector closes.
+// reopenAfter is how long an opened store is reused before it is opened again. Reopening on every call would accumulate
+// open directory handles, because only the garbage collector closes them.
 const reopenAfter = 10 * time.Second
 
 func (r *reopeningStore) open(ctx context.Context) (storage.Store, error) {

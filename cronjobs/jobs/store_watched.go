@@ -50,8 +50,9 @@ func (w *watchedStore) Put(ctx context.Context, key string, r io.Reader) error {
 	})
 }
 
-// These wrappers preserve the marker interfaces [storage.Appended] and [storage.Lasting] of a reader. They cannot embed
-// the interfaces, because the embedded field would hide the method of the same name.
+// These types wrap a progressReader if the original reader implements the marker interface [storage.Appended] or
+// [storage.Lasting], so that the marker is not lost. They cannot simply embed the interface: each interface has the same
+// name as its method, so the embedded field would hide the method.
 type (
 	appended struct{ *progressReader }
 	lasting  struct{ *progressReader }
@@ -60,8 +61,9 @@ type (
 func (appended) Appended() {}
 func (lasting) Lasting()   {}
 
-// progressReader wraps the data of a Put, and restarts the call's idle timer on each read. A read shows that the store
-// has written the previous data. The timer is stopped while the wrapped reader runs.
+// progressReader wraps the reader that is passed to Put, and restarts the timer for hang detection on each read. A read
+// proves progress, because the store asks for more data only after writing the previous data. The timer is paused while
+// the wrapped reader runs.
 type progressReader struct {
 	io.Reader
 	call        *call
@@ -194,7 +196,9 @@ func watchList[T any](ctx context.Context, w *watchedStore, list func(context.Co
 
 		// Call list inside the iterator, because the store may hang before it returns the first entry.
 		next, stop := iter.Pull2(func(yield func(T, error) bool) { list(ctx)(yield) })
-		busy := make(chan struct{}, 1) // held during next, so that stop waits for a hung call to return
+		// busy acts as a mutex that is held during each call of next. The deferred cleanup takes it too, so that stop
+		// never runs while a call of next still hangs.
+		busy := make(chan struct{}, 1)
 		defer w.calls.inBackground(func() error {
 			busy <- struct{}{}
 			stop()

@@ -173,7 +173,8 @@ func (s *Stores) newTracker(c config.Store, o Options) *callTracker {
 // openWait limits how long a store may take to open. Callers may stop waiting sooner.
 const openWait = time.Minute
 
-// openNow opens a store. If wasHung is set, the store must also respond to a request. Its earlier hung calls are then forgotten.
+// openNow opens a store. wasHung means that earlier calls to the store have hung. In that case, openNow also sends a test
+// request. If the store responds, it no longer counts as hung.
 func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *callTracker, wasHung bool) (*watchedStore, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWait)
 	defer cancel()
@@ -209,7 +210,8 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 	return opened, nil
 }
 
-// readSmall calls read once fewer than smallReads other reads are in progress. A hung read frees its place when ctx ends.
+// readSmall waits until fewer than smallReads reads are in progress, and then calls read. If read hangs, it stops
+// counting toward that limit when ctx ends.
 func readSmall[T any](ctx context.Context, w *Worker, read func() T) (T, error) {
 	select {
 	case w.Stores.reads <- struct{}{}:

@@ -74,8 +74,9 @@ func (w *Worker) CheckEmergency(ctx context.Context) error {
 	return w.explainRefusal(etcdclient.Explain(w.cluster.Local, err))
 }
 
-// explainRefusal adds to err that emergency backups cannot use the configured password, if one is set. It replaces the
-// hint of err, which would misleadingly ask for a password.
+// explainRefusal extends err with an explanation: emergency backups cannot use the configured password. It also replaces
+// the hint of err, which would misleadingly ask for a password. If no password login is configured, it returns err
+// unchanged.
 func (w *Worker) explainRefusal(err error) error {
 	if err == nil || w.cluster.User == "" {
 		return err
@@ -125,9 +126,9 @@ func (l *localMember) query(ctx context.Context) (*cronjobs.LocalMember, error) 
 	return m, nil
 }
 
-// status returns the member's status, and the client that made the request. It logs in with the password only if the
-// member requires a login. The requirement is remembered, because a refused request every few seconds would trigger
-// etcd's own alerts.
+// status returns the member's status, and the client that made the request. It first tries without a password, and logs
+// in only if the member refuses. After a refusal, later calls log in right away, because a refused request every few
+// seconds would trigger etcd's own alerts.
 func (l *localMember) status(ctx context.Context) (*membership.EtcdClient, membership.Status, error) {
 	l.mu.Lock()
 	needsLogin := l.needsLogin

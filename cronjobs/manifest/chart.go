@@ -38,8 +38,9 @@ func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart
 	}
 	maps.Copy(all, values)
 
-	// ShowsWarnings tells the templates that the user will see their warnings. Helm never sets this key, so under Helm
-	// the chart rejects the "capture" setting for CronJobs.
+	// ShowsWarnings tells the templates that the user will see their warnings. CronJobs cannot write a change log, so the
+	// templates object if the "capture" setting asks for one. With ShowsWarnings, they only warn. Helm never sets this
+	// key, so under Helm they fail instead.
 	release := map[string]any{"Namespace": namespace, "ShowsWarnings": true}
 	var versions apiVersions
 	if isOpenShift {

@@ -7,7 +7,8 @@ import (
 
 func (s *scrape) store(c *status.Cluster, st *status.Store) {
 	s.at(storeRead, st.Read, c.Name, st.Name)
-	if st.Err != "" || st.InSight(s.now) { // otherwise the last observation is too old
+	// Omit storeUp if the last read of the store succeeded but is too old to rely on.
+	if st.Err != "" || st.InSight(s.now) {
 		s.put(storeUp, boolValue(st.Err == ""), c.Name, st.Name)
 	}
 	s.at(storeExpiry, st.Expires, c.Name, st.Name)

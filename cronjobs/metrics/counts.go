@@ -117,7 +117,8 @@ func (m *Metrics) exportCounters(s *scrape, f *status.Fleet) {
 	}
 }
 
-// runs exports the counters of a job. They start at zero, so that the first run is an increase.
+// runs exports the counters of a job. It exports them even while they are zero, so that Prometheus sees the first run as
+// an increase.
 func (s *scrape) runs(key jobKey, c *runs) {
 	cluster := key.cluster
 	job := string(key.job)

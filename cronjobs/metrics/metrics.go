@@ -59,7 +59,8 @@ func (m *Metrics) Use(hooks []config.Webhook) {
 	for _, h := range hooks {
 		m.webhooks[h.Name] = old[h.Name]
 		if old[h.Name] == nil {
-			m.webhooks[h.Name] = &webhookCounts{} // starts at zero, so that the first event is an increase
+			// Export the counters while they are still zero, so that Prometheus sees the first event as an increase.
+			m.webhooks[h.Name] = &webhookCounts{}
 		}
 	}
 }

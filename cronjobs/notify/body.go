@@ -10,8 +10,8 @@ import (
 
 // These durations say how long an alert stays active unless another event renews it.
 const (
-	// shortAlert applies to notices, which have no recovery event. It also applies to election and danger events, which
-	// are repeated daily.
+	// shortAlert is the lifetime of an alert for a one-time notice, which no recovery event ever resolves. It is also the
+	// lifetime of alerts with the subject Election or Danger, whose events are repeated daily.
 	shortAlert = 25 * time.Hour
 
 	// testAlert applies to test events. It is longer than the time that Alertmanager waits to group alerts.

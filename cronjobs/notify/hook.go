@@ -20,7 +20,8 @@ const (
 	// lateAfter is the age at which an unsent event counts as failed in the metrics. Retries continue after that.
 	lateAfter = time.Hour
 
-	// maxAge is the age at which an unsent event is dropped. By then, a lasting failure has caused a new event.
+	// maxAge is the age at which an unsent event is dropped. If the reported failure still lasts by then, a newer event
+	// reports it again.
 	maxAge = 24 * time.Hour
 
 	// The pause between attempts starts at firstPause, and doubles up to maxPause.
@@ -111,7 +112,8 @@ func (h *hook) pop() (queuedEvent, bool) {
 	return w, true
 }
 
-// recordOutcome counts and logs the outcome of an event. It does not count the failure of a late event a second time.
+// recordOutcome counts and logs the outcome of an event. An event that stayed unsent for lateAfter was already counted as
+// failed, so its final failure is not counted again.
 func (h *hook) recordOutcome(w *queuedEvent, err error) {
 	if err != nil && w.late {
 		return
@@ -213,7 +215,8 @@ func (h *hook) deliver(retryCtx, requestCtx context.Context, w *queuedEvent) (er
 			return err
 		}
 
-		// Shorten a Retry-After delay that would make the event late. The webhook may recover earlier than it says.
+		// Shorten a long Retry-After delay if the event would be older than lateAfter by then. The webhook may recover
+		// sooner than its header says.
 		age := h.o.Now().Sub(w.queuedAt)
 		if temporary.after > max(lateAfter-age, maxPause) {
 			temporary.after = maxPause

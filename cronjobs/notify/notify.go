@@ -29,7 +29,10 @@ const (
 	Failure   Kind = "failure"   // a job has begun to fail, or still fails a day later
 	Recovery  Kind = "recovery"  // the job passes again
 	Emergency Kind = "emergency" // a member has no leader, an emergency backup has failed, or the cluster has lost its data
-	Notice    Kind = "notice"    // one-time news, such as a new lineage, a suspicious or emergency backup, or a change log gap
+
+	// Notice is one-time news. Examples are an emergency backup, a suspicious backup, a gap in the change log, and the
+	// start of a new lineage (a new history of the cluster, as after a restore).
+	Notice Kind = "notice"
 )
 
 // Subject says what an event is about. It is empty for the result of a job. A recovery event has the same subject as
@@ -38,7 +41,7 @@ type Subject string
 
 // Subjects.
 const (
-	Election Subject = "election" // no instance runs the jobs, or a single run could not start
+	Election Subject = "election" // no daemon runs the jobs, or "etcdha daemon --once" could not start its job
 	Member   Subject = "member"   // the member on the host of the instance has no leader
 	Data     Subject = "data"     // the cluster has lost its data
 	Backups  Subject = "backups"  // a [Notice] about the backups or the change log

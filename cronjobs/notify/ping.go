@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// pingTries is the maximum number of attempts for a ping. It is small, because a late ping would hide runs that have
-// failed in the meantime.
+// pingTries is the maximum number of attempts to report a successful run to a monitor. The number is small, because the
+// monitor would take a late report as a recent success, even if later runs have failed.
 const pingTries = 4
 
 // ping is a pending report of a successful run.

@@ -171,16 +171,15 @@ func bars(periods []status.Period, a axis, what string) []bar {
 	return shown
 }
 
-// holes finds the periods in which backups were missed. A gap between two backups counts if it is much wider than the preceding
-// gaps.
+// holes finds the periods in which backups were missed. It looks for gaps between two backups that are much wider than
+// the preceding gaps. The time since the newest backup also counts as a gap.
 //
-// Pruning thins out old backups, so newer gaps are normally narrower. A wider gap therefore means that backups were
-// missed. The time since the newest backup also counts as a gap. Gaps that the schedule explains, such as nights or
-// weekends, are omitted.
+// This works despite pruning, which thins out only the older backups. A gap is therefore normally no wider than the gaps
+// before it. Gaps that the schedule explains, such as nights or weekends, are omitted.
 func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 	const (
 		wide      = 2   // one missed backup doubles the gap
-		threshold = 0.8 // fraction of a missed interval that is enough to count as a hole
+		threshold = 0.8 // a gap counts as a hole if it exceeds the usual interval by this fraction
 		window    = 5   // number of preceding gaps whose median is the usual interval
 	)
 

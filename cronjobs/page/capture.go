@@ -14,7 +14,7 @@ type captureRow struct {
 	Loss      string // how much time a restore would lose; empty if unknown
 	Read      moment // when Loss was measured; zero if Loss is current
 	Since     moment // start of the period that allows a point-in-time restore, or zero
-	Locked    moment // time of the newest change that is known to be locked, or zero
+	Locked    moment // time of the newest change that an object lock is known to protect, or zero
 	Holes     []captureHole
 	Earlier   int // number of older holes that are not shown
 	Followers []followerRow
@@ -27,8 +27,9 @@ type followerRow struct {
 	When  moment
 }
 
-// staleReportAge is the age of a follower's last report at which the page shows the follower as silent. It allows for one
-// missed report, and for the delay until the store is read.
+// staleReportAge applies to followers, the hosts that keep a standby db at a second site. The page shows a follower as
+// silent if its last report has this age. The value allows for one missed report, and for the delay until the daemon
+// reads the report from the store.
 const staleReportAge = 15 * time.Minute
 
 func newFollowerRow(f status.Follower, now time.Time) followerRow {

@@ -100,7 +100,8 @@ func withReadableStores(c *status.Cluster, now time.Time) *status.Cluster {
 	return &readable
 }
 
-// rung is the label for a [status.Rung], or the label "emergency" for an emergency backup.
+// rung is the label that the page shows for a backup's level of verification ([status.Rung]). An emergency backup has the
+// label "emergency" instead.
 type rung string
 
 var rungs = map[status.Rung]rung{
@@ -111,7 +112,7 @@ var rungs = map[status.Rung]rung{
 	status.Rehearsed: "rehearsed",
 }
 
-// Symbol returns the name of the shape that marks the rung.
+// Symbol returns the name of the icon for this level of verification.
 func (r rung) Symbol() string { return strings.ReplaceAll(string(r), " ", "-") }
 
 // failureTolerance describes how many voters the cluster can lose. The second result reports whether the description holds numbers.

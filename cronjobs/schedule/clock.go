@@ -5,8 +5,8 @@ import "time"
 // This file represents wall-clock readings as time.Time values in UTC. UTC never skips or repeats a time, so the
 // readings can be compared directly.
 
-// maxOffset is an upper bound on the UTC offset of any time zone. Alaska and Manila had offsets of 15 hours before they
-// moved to the other side of the date line.
+// maxOffset is an upper bound on the UTC offset of any time zone. It leaves a wide margin above historical extremes:
+// Alaska and Manila had offsets of about 15 hours before they moved to the other side of the date line.
 const maxOffset = 26 * time.Hour
 
 // firstShown returns the first instant at which the wall clock in zone shows w or a later time. A later w never gives
@@ -25,8 +25,8 @@ func firstShown(w time.Time, zone *time.Location) time.Time {
 	}
 }
 
-// latestShown returns the highest wall-clock reading in zone up to the instant t, in whole seconds. Just after the
-// clock was set back, the result is later than the reading at t.
+// latestShown returns the latest time that the wall clock in zone has shown up to the instant t, in whole seconds. This
+// is usually the time shown at t. But just after the clock was set back, it is the time shown before the change.
 func latestShown(t time.Time, zone *time.Location) time.Time {
 	t = time.Unix(t.Unix(), 0).UTC() // round down to a whole second
 	offset, _ := offsetAt(t, zone)

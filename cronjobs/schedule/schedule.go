@@ -70,7 +70,8 @@ func (s Schedule) nextShown(t time.Time) time.Time {
 		offset, end := offsetAt(from, s.zone)
 		after := from
 		if from.After(t) {
-			after = from.Add(-time.Nanosecond) // the instant of the clock change may itself be a slot
+			// from is the instant of a clock change, and may itself be a scheduled time. Start the search just before it.
+			after = from.Add(-time.Nanosecond)
 		}
 
 		w := s.fields.Next(after.UTC().Add(offset))
@@ -86,13 +87,13 @@ func (s Schedule) nextShown(t time.Time) time.Time {
 	return time.Time{}
 }
 
-// Latest returns the last slot at or before t, or the zero time if there is none in the year before t.
+// Latest returns the last scheduled time at or before t, or the zero time if there is none in the year before t.
 func (s Schedule) Latest(t time.Time) time.Time {
 	if s.IsZero() {
 		return time.Time{}
 	}
 
-	// Double the search range until it contains a slot.
+	// Double the search range until it contains a scheduled time.
 	back := time.Second
 	for s.hasNoSlot(t.Add(-back), t) {
 		if back >= maxAge {
@@ -121,7 +122,7 @@ func (s Schedule) hasNoSlot(from, t time.Time) bool {
 	return next.IsZero() || next.After(t)
 }
 
-// Between returns the number of slots strictly between a and b. It stops counting at limit.
+// Between returns the number of scheduled times strictly between a and b. It stops counting at limit.
 func (s Schedule) Between(a, b time.Time, limit int) int {
 	n := 0
 	for n < limit {
@@ -134,10 +135,11 @@ func (s Schedule) Between(a, b time.Time, limit int) int {
 	return n
 }
 
-// Interval returns the shortest time between two consecutive slots, ignoring clock changes. It returns 0 if there are
-// fewer than two slots within five years.
+// Interval returns the shortest interval between two consecutive scheduled times, ignoring clock changes. It returns 0 if
+// the schedule fires fewer than two times within five years.
 //
-// Interval samples a fixed number of slots from a fixed start time. The sample crosses a minute boundary and an hour boundary.
+// Interval examines only a fixed number of scheduled times, from a fixed start date. That number is large enough to
+// include the step from one minute to the next, or from one hour to the next.
 func (s Schedule) Interval() time.Duration {
 	if s.every > 0 || s.zone == nil {
 		return s.every

@@ -36,7 +36,7 @@ type AuditLoss struct {
 type AuditCost struct {
 	Part   string `json:"part"`
 	Effect string `json:"effect"`         // stays, pauses, stops, or unknown
-	Text   string `json:"text"`           // a few characters, such as "26s 2/3"
+	Text   string `json:"text"`           // short form; "26s 2/3" means a 26 s pause with 2 of 3 instances left
 	Note   string `json:"note,omitempty"` // explains the effect if it is not obvious
 }
 

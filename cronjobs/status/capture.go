@@ -8,7 +8,8 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Capture is the state of the task that writes etcd's change log to one store. On a passive instance, only Store is set.
+// Capture is the state of the task that writes etcd's change log to one store. Only the active daemon runs that task. On
+// the other daemons, only the Store field is set.
 type Capture struct {
 	Store     string
 	Complete  time.Time // the store has all changes before this time; zero if not known yet
@@ -21,10 +22,10 @@ type Capture struct {
 type Log struct {
 	Read   time.Time // when the log was read; zero if never, or if capture is off for the store
 	Period           // the newest period that allows a point-in-time restore; zero if nothing was captured
-	Locked time.Time // time of the newest change that is known to be locked, or zero
+	Locked time.Time // time of the newest change that an object lock is known to protect, or zero
 	Holes  []Period  // gaps between the captured periods, oldest first
 	Damage string    // describes the newest damage in the log, if any
-	Broken bool      // the newest changes cannot be restored, because no backup leads to them
+	Broken bool      // the newest changes cannot be restored, because no backup exists to replay them onto
 	Err    string    // why the last read failed; the other fields then come from an earlier read
 
 	Followers []Follower
@@ -39,8 +40,9 @@ type Follower struct {
 	Problem  string // why the standby db was outdated or unverified; empty if it was fine
 }
 
-// maxLag is how far a change log may trail the cluster before it counts as behind. It is longer than a takeover by
-// another instance, and longer than the minute between two log segments of an idle cluster.
+// maxLag is how far a change log may trail the cluster before it counts as behind. Two normal delays must stay below this
+// limit: another daemon taking over the writing of the log, and the one-minute pause between writes to the log of an idle
+// cluster.
 const maxLag = 2 * time.Minute
 
 // Behind reports whether the log had fallen behind when it was read, or was empty.
@@ -48,14 +50,15 @@ func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
 // Coverage describes how up to date the change log in one store is, as far as this instance knows.
 type Coverage struct {
-	// Capture is the state of the task that writes the change log, with two fields filled in from Log. On a passive
-	// instance, Capture.Complete is the end of the log. Capture.Damage also covers the damage found in Log.
+	// Capture is the state of the task that writes the change log. Two of its fields also use data from Log.
+	// Capture.Damage includes damage that was found when the log was read. On a daemon that does not run the task,
+	// Capture.Complete is the time at which the stored log ends.
 	Capture
 
 	Log *Log
 
-	// At is the time at which Behind and Restorable were determined, or zero if they are unknown. It is the current
-	// time on the instance that captures. On other instances, it is the time when the log was read.
+	// At is the time at which Behind and Restorable were determined, or zero if they are unknown. On the daemon that
+	// writes the change log, At is the current time. On other daemons, At is when they last read the log.
 	At time.Time
 
 	Behind bool
@@ -79,7 +82,8 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v := Coverage{Capture: capture, Log: &s.Log}
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
 
-	// If the log is broken or empty, the capture may be writing to another lineage, so its progress does not count.
+	// If the stored log is broken or empty, the task that writes changes may be writing them to the log of another
+	// lineage (another history of the cluster). Ignore the progress that the task reports.
 	isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero()
 	if s.Log.Broken || isEmpty {
 		v.Complete = time.Time{}
@@ -107,8 +111,9 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	return v
 }
 
-// clockTolerance is the expected difference between clocks that NTP synchronizes. A timestamp that is further in the
-// future is ignored, because it cannot show how much data would be lost.
+// clockTolerance is the expected difference between clocks that NTP synchronizes. A timestamp that is more than
+// clockTolerance in the future comes from a wrong clock. It is ignored when estimating how much recent data a restore
+// would lose.
 const clockTolerance = time.Second
 
 // restorable returns the newest point in time that can be restored from s, or zero if that is unknown. The parameter
@@ -124,7 +129,9 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 		complete = time.Time{}
 	case c.Lost != nil && c.Restore.Store == s.Name && c.Restore.Backup.ID == b.ID:
 		complete = c.Restore.Until
-	case c.Lost != nil, s.Suspicious() != nil: // the newest changes may be those of an empty cluster
+	case c.Lost != nil, s.Suspicious() != nil:
+		// The cluster may have restarted without its data. The newest logged changes would then come from the empty
+		// cluster, so do not count them as restorable.
 		complete = time.Time{}
 	}
 
@@ -136,7 +143,8 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 	return newest
 }
 
-// failedToRestoreChanges reports whether the last run of any job ended after the given time and found damage in the change log.
+// failedToRestoreChanges reports whether a job has found damage in the change log since the given time. It considers only
+// the last run of each job.
 func (c *Cluster) failedToRestoreChanges(since time.Time) bool {
 	return slices.ContainsFunc(c.Jobs, func(j Job) bool {
 		return j.Last != nil && j.Last.Kind == KindChanges && j.Last.Finished.After(since)

@@ -28,7 +28,8 @@ func (j *judgement) setTopic(code string, subjects ...string) {
 	j.topics[len(j.topics)-1] = topic{code, finding.Subjects(subjects...)}
 }
 
-// setNotYet marks the most recently added reason as normal for a daemon that has just started. It marks only warnings.
+// setNotYet marks the most recently added reason as normal for a daemon that has just started. It does nothing unless
+// that reason has the level Warning.
 func (j *judgement) setNotYet() {
 	if j.reasons[len(j.reasons)-1].Level == Warning {
 		j.setTopic(finding.NotYet)
@@ -74,7 +75,8 @@ func (j *judgement) causes() (all []Cause) {
 	}
 
 	for _, group := range finding.Group(facts) {
-		if group.Code == finding.DaemonStarting && len(group.Covers) == 1 { // the recent start explains no other problem
+		if group.Code == finding.DaemonStarting && len(group.Covers) == 1 {
+			// A recent start of the daemon is not a problem in itself. Show it only if it explains another problem.
 			continue
 		}
 		all = append(all, newCause(reasons[group.Root], group, facts))
@@ -122,8 +124,8 @@ func newCause(root Reason, group finding.Cause, facts []finding.Fact) Cause {
 	return c
 }
 
-// shortQuorumLost returns a shorter version of the reason for a lost quorum. The original finding keeps the details that a
-// manual recovery needs.
+// shortQuorumLost returns a copy of r, which reports a lost quorum, with a shorter text and hint. The details for a
+// manual recovery remain available in the finding that r was built from.
 func (j *judgement) shortQuorumLost(r Reason) Reason {
 	var unreachable []string
 	for _, m := range j.Members {
@@ -142,7 +144,9 @@ func (j *judgement) shortQuorumLost(r Reason) Reason {
 	if len(unreachable) > 0 {
 		r.Summary += ": no answer from " + strings.Join(unreachable, ", ")
 	}
-	if len(unreachable) > 0 && !j.HasPlannedWork { // a recovery stops members on purpose
+	// Advise starting the stopped members, unless an etcdha command is at work. A running recovery stops members on
+	// purpose.
+	if len(unreachable) > 0 && !j.HasPlannedWork {
 		r.Hint = advice.StartMajority + "\notherwise, " + r.Hint
 	}
 	r.Text = r.Summary + ". The cluster accepts no writes"
@@ -152,8 +156,8 @@ func (j *judgement) shortQuorumLost(r Reason) Reason {
 // startupPeriod is how long a daemon counts as just started. It allows for an election and for the first captured changes.
 const startupPeriod = time.Minute
 
-// hasJustStarted reports whether this process has just started. Another daemon that has just started counts too, unless
-// a different daemon is active.
+// hasJustStarted reports whether this process, or another daemon of the cluster, has just started. Another daemon counts
+// only if it is the active daemon, which runs the jobs, or if no daemon is known to be active.
 func (j *judgement) hasJustStarted() bool {
 	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startupPeriod }
 

@@ -50,8 +50,8 @@ func (all Daemons) OnlyHost() string {
 // registrationDelay is the time that a daemon gets after its start to register itself in etcd.
 const registrationDelay = 20 * time.Second
 
-// KnownDaemons returns the observed daemons. It returns nil if the observation was made so soon after the start that
-// this instance may be missing from the list.
+// KnownDaemons returns the daemons that are registered in etcd. It returns nil if the list was read just after this
+// daemon started, because this daemon may not have registered itself yet.
 func (c *Cluster) KnownDaemons() Daemons {
 	if c.Observed.Sub(c.Since) < registrationDelay {
 		return nil
@@ -61,7 +61,8 @@ func (c *Cluster) KnownDaemons() Daemons {
 
 // checkDaemons adds a warning if the failure of one host would stop the backups of a cluster with several voters.
 //
-// It adds nothing while a member is down or a store fails. These problems explain missing daemons, and have their own reasons.
+// It adds nothing while a member is down or a store fails. Either problem can explain why a daemon is missing, and other
+// checks already report both.
 func (j *judgement) checkDaemons() {
 	isExplained := slices.ContainsFunc(j.Members, func(m Member) bool { return !m.Healthy }) || j.anyStoreFails()
 	if isExplained || j.voterCount() < 2 || !j.InSight(j.now) {

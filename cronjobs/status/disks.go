@@ -25,12 +25,13 @@ type DiskState struct {
 }
 
 const (
-	// A disk is low on space if less than 1/lowShare of it is free, because kubelet starts to evict pods at 15 %. On a
-	// disk without kubelet, ampleSpace is enough, provided that at least 1/lowestShare is free.
+	// A disk is low on space if less than 1/lowShare (20 %) of it is free, because kubelet starts to evict pods at 15 %.
+	// A disk without kubelet may be fuller: it is fine as long as both ampleSpace bytes and 1/lowestShare (5 %) are free.
 	lowShare, lowestShare = 5, 20
 	ampleSpace            = 5 << 30
 
-	// spareCopies is the number of snapshots that must fit on a disk: a temporary spool file, its backup, and the next backup.
+	// spareCopies is the number of snapshot copies that must fit in a disk's free space. They are the temporary file of a
+	// running backup, the stored form of that backup, and the next backup.
 	spareCopies = 3
 )
 

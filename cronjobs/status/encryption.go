@@ -2,12 +2,12 @@ package status
 
 import "github.com/etcdha/etcdha/internal/node/installer"
 
-// Encryption returns the encryption stage of the newest rehearsed backup. That stage checks whether the files saved
-// with the backup can decrypt its Kubernetes objects. The verdict is empty if no rehearsal has found objects that are
-// encrypted at rest.
+// Encryption returns the result of the encryption check in the rehearsal of the newest rehearsed backup. That check tests
+// whether the files saved with the backup can decrypt its Kubernetes objects. The result's Verdict is empty if no
+// rehearsal has found objects that are encrypted at rest.
 //
-// A newer backup counts only after its own rehearsal. If a rehearsal found an encryption key missing, that result stays
-// until a newer backup's saved files can be read and checked.
+// If a rehearsal found an encryption key missing, Encryption keeps returning that result. Only the rehearsal of a newer
+// backup replaces the result, and only if that rehearsal could read and check the saved files.
 func (c *Cluster) Encryption() Stage {
 	if b := c.encryptionBackup(); b != nil {
 		return b.Encryption
@@ -15,7 +15,7 @@ func (c *Cluster) Encryption() Stage {
 	return Stage{}
 }
 
-// encryptionBackup returns the backup whose stage [Cluster.Encryption] reports, or nil.
+// encryptionBackup returns the backup whose rehearsal result [Cluster.Encryption] returns, or nil.
 func (c *Cluster) encryptionBackup() *Backup {
 	var checked *Backup
 	for i := range c.Stores {
@@ -34,8 +34,8 @@ func (c *Cluster) encryptionBackup() *Backup {
 	return c.Latest(Rehearsed)
 }
 
-// checkEncryption adds a danger if Secrets could not be decrypted after the loss of all hosts. The use of a KMS is not
-// reported, because no backup could remove that dependency.
+// checkEncryption adds a danger if the backups lack the keys to decrypt Secrets after the loss of all hosts. It does not
+// warn about Secrets that are encrypted through a KMS. Those Secrets depend on the KMS whatever a backup contains.
 func (j *judgement) checkEncryption() {
 	if b := j.encryptionBackup(); b != nil && b.Encryption.LacksKeys {
 		j.addWithError(Danger, installer.KeepKeys, b.Encryption.Detail,

@@ -8,7 +8,7 @@ import (
 
 // ForeignStore is the observed state of another backup tool's store. The zero value means that no problem is known.
 type ForeignStore struct {
-	Err, Hint string // why the last run of verify-foreign no longer proves that a restore would work
+	Err, Hint string // why the other tool's snapshots are now outdated or unavailable, and what to do
 	Missing   bool   // the store was read, and holds no recent snapshot
 }
 
@@ -18,7 +18,8 @@ func (j *judgement) checkForeignStore() {
 	s := j.ForeignStore
 	switch {
 	case job == nil || s.Err == "":
-	case j.Disproves(job): // the failed job has its own reason
+	case j.Disproves(job):
+		// The job found a damaged snapshot. checkJobs reports that failure, so add nothing here.
 	case s.Missing:
 		j.addWithError(Danger, lines(s.Hint, "once the other backup tool has taken a snapshot, run: etcdha daemon --once verify-foreign"),
 			s.Err, "the other backup tool has no recent snapshot")

@@ -53,8 +53,8 @@ type Reason struct {
 
 // These values of [Reason.Kind] get special treatment in alerts.
 const (
-	ReasonInactive = "inactive" // no instance runs the jobs
-	ReasonTampered = "tampered" // locked objects were deleted or overwritten
+	ReasonInactive = "inactive" // no daemon is running the cluster's jobs
+	ReasonTampered = "tampered" // objects under an object lock were deleted or overwritten in a store
 )
 
 // Judge judges the state of a cluster, and lists its problems. Missing information never counts as safe.
@@ -117,13 +117,13 @@ const (
 	// schedule neither a verify job nor a rehearse job.
 	unprovenWarning = 30 * day
 
-	// Stale is the age at which an observation becomes outdated. Every instance observes once a minute, so this age
-	// means that several observations were missed. A daemon counts as hung if it has observed nothing this long after
-	// its start.
+	// Stale is the age at which an observation of the members or of a store becomes outdated. Every daemon observes once
+	// a minute, so this age means that several observations were missed. A daemon also counts as hung if it has made no
+	// observation within Stale after its start.
 	Stale = 5 * time.Minute
 
-	// handoverTimeout is how long a cluster may have no active instance before that is a danger. It is longer than the
-	// election of an instance, the election of an etcd leader, and the interval between two observations.
+	// handoverTimeout is how long a cluster may have no daemon that runs its jobs before the verdict becomes Danger. It
+	// allows time for the daemons to elect a new active daemon, for etcd to elect a leader, and for the next observation.
 	handoverTimeout = 2 * time.Minute
 )
 
@@ -209,7 +209,8 @@ func (j *judgement) checkMembers() {
 	case j.Observed.IsZero():
 		j.add(Danger, daemonLogHint, "the members have not been checked since the daemon started")
 		return
-	case !j.InSight(j.now): // the problems in an outdated observation may be over
+	case !j.InSight(j.now):
+		// The last observation is outdated. Do not report the problems that it found, because they may have ended since.
 		j.add(Danger, daemonLogHint, "the members were last checked %s", Relative(j.Observed, j.now))
 		return
 	}
@@ -228,7 +229,8 @@ func (j *judgement) checkMembers() {
 	for _, f := range j.Findings {
 		switch {
 		case j.Notice(f):
-		case f.Code == finding.DBNearQuota && j.isAlmostFull(f.Member): // the quota check reports this member as a danger
+		case f.Code == finding.DBNearQuota && j.isAlmostFull(f.Member):
+			// Skip this finding, because checkQuotas reports the same member's database as a danger.
 		case f.Severity == "critical":
 			j.addFinding(Danger, f)
 		case f.Severity == "warning":
@@ -251,8 +253,8 @@ func (j *judgement) addFinding(l Level, f Finding) {
 	j.setTopic(f.Code, f.Member, f.Involves)
 }
 
-// addEmptyDataDir adds the reason for an outage in which this host's data directory is empty. The disks of the other hosts
-// are unknown here, because only a recovery inspects them.
+// addEmptyDataDir reports that etcd is down and that its data directory on this host is empty. The message says nothing
+// about the data on other hosts, because only etcdha recover inspects their disks.
 func (j *judgement) addEmptyDataDir() {
 	hint := "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
 		"to get the data back from another host, or else from the backups, " + cmp.Or(j.Remedies.Recover, installer.Recover)
@@ -271,7 +273,8 @@ func (j *judgement) checkQuorum() {
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 		j.setBrief(briefFindings[finding.QuorumLost])
 		j.setTopic(finding.QuorumLost)
-	case j.hasDiverged(): // a finding already names the cause: the members have different data
+	case j.hasDiverged():
+		// The members have different data. That problem is already reported, so add nothing about quorum.
 	case j.Quorum && j.Margin < 0 && !j.hasFinding(finding.QuorumPrefix):
 		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
 		j.setBrief(tooFewSeen)
@@ -281,7 +284,8 @@ func (j *judgement) checkQuorum() {
 	}
 }
 
-// checkQuotas adds a reason for each database that is near its quota. It omits a warning that a finding already gives.
+// checkQuotas adds a reason for each database that is near its quota. It omits reasons of level Warning if the findings
+// about the members already include a quota warning.
 func (j *judgement) checkQuotas() {
 	if !j.InSight(j.now) {
 		return
@@ -339,7 +343,8 @@ func (j *judgement) checkJobs() {
 	for i := range j.Jobs {
 		job := &j.Jobs[i]
 
-		// Other checks report a failed health job, and a rehearsal that found damage.
+		// Skip two failures that other checks already report: a failed health job, and a rehearsal that found a damaged
+		// backup.
 		reportedElsewhere := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.rehearsalFoundDamage()
 		if j.Fails(job) && !reportedElsewhere {
 			r := job.Last
@@ -358,7 +363,7 @@ func (j *judgement) checkJobs() {
 			j.setTopic(failureCode(job))
 		}
 
-		// The backup checks report overdue snapshots, verifications and rehearsals.
+		// Skip overdue snapshot, verify and rehearse jobs if the checks of the backups already report them.
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.isProofOverdue(job) {
 			j.add(Warning, j.manualRunHint(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 			j.setBrief(string(job.Name) + " is overdue")
@@ -373,7 +378,8 @@ const KeyHint = "give the private key of one of the recipients; age-keygen -y FI
 // quorumFirstHint is the hint for a problem that follows from the loss of quorum.
 const quorumFirstHint = "bring quorum back first"
 
-// manualRunHint returns the hint of [ByHand]. While quorum is lost, the command would block, so the hint is to restore quorum first.
+// manualRunHint returns a hint with the command that runs a job manually; see [ByHand]. While quorum is lost, that
+// command would block, so manualRunHint instead advises restoring quorum first.
 func (j *judgement) manualRunHint(job jobname.Name) string {
 	if j.QuorumLost(j.now) {
 		return quorumFirstHint

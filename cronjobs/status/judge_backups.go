@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Latest returns the newest trusted backup that has at least the given rung, or nil. It ignores emergency backups. If
-// several stores have the backup, Latest returns the copy with the highest rung.
+// Latest returns the newest backup whose level of verification is at least minRung, or nil. It ignores suspicious backups
+// and emergency backups. If several stores have the backup, Latest returns the most thoroughly verified copy.
 func (c *Cluster) Latest(minRung Rung) *Backup {
 	var latest *Backup
 	for i := range c.Stores {
@@ -32,7 +32,8 @@ func (c *Cluster) Latest(minRung Rung) *Backup {
 	return latest
 }
 
-// Latest returns the store's newest trusted backup that has at least the given rung, or nil. It ignores emergency backups.
+// Latest returns the store's newest backup whose level of verification is at least minRung, or nil. It ignores suspicious
+// backups and emergency backups.
 //
 // Latest also ignores backups that are dated after the store was read. Such a date comes from a wrong clock, and would
 // make the backup look recent for too long.
@@ -177,8 +178,8 @@ func (j *judgement) checkProofAge(job *Job) {
 	}
 }
 
-// isProofOverdue reports whether a verify or rehearse job has missed two scheduled chances to check an existing backup. It
-// returns false for all other jobs.
+// isProofOverdue reports whether a verify or rehearse job is overdue. That is the case if a backup exists, but no backup
+// has passed the job's check since the job's second most recent scheduled time. It returns false for all other jobs.
 func (j *judgement) isProofOverdue(job *Job) bool {
 	verified, rehearsed := j.lastProofs()
 
@@ -249,7 +250,8 @@ func (j *judgement) checkStores() {
 		s := j.Stores[0]
 		level := Danger
 		if slices.ContainsFunc(j.Stores, func(s Store) bool { return s.InSight(j.now) }) {
-			level = Warning // the next observation may succeed
+			// A store was still readable a short time ago, so the next attempt to read it may succeed.
+			level = Warning
 		}
 		j.addWithError(level, lines(s.Hint, testStoreHint), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
 		j.setBrief("no store can be read")
@@ -275,7 +277,9 @@ func (j *judgement) checkStores() {
 			j.add(j.neverReadLevel(), daemonLogHint, "store %s has not been read yet", s.Name)
 			j.setNotYet()
 			continue // the store's backups are unknown
-		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // an outdated observation has its own reason
+		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now):
+			// Warn only if the members were checked recently. Otherwise, checkMembers already reports that the daemon's
+			// data is outdated.
 			j.add(Warning, daemonLogHint, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
 

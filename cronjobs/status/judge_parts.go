@@ -31,8 +31,8 @@ func JudgeEncryption(c Cluster) []Reason {
 	return j.reasons
 }
 
-// JudgeJob runs only the checks of [Judge] that the stores hold recent results of one job. The job is snapshot, verify
-// or rehearse.
+// JudgeJob runs a subset of the checks of [Judge]. It checks only whether the stores hold a recent result of the named
+// job, which is snapshot, verify or rehearse.
 func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	if name == jobname.Snapshot {
@@ -60,11 +60,14 @@ func (j *judgement) checkBackupAge() {
 	case latest == nil:
 		j.add(Warning, hint, "there is no backup yet")
 		j.setNotYet()
-	case j.Lost != nil: // the loss of data has its own reason
+	case j.Lost != nil:
+		// Add nothing here, because checkDataLoss reports the lost data.
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
 		j.add(Danger, hint, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
 		j.setBrief("the newest backup is damaged")
-	case j.Unsaved() && j.anyStoreFails(): // a backup may have arrived in that store since the last read
+	case j.Unsaved() && j.anyStoreFails():
+		// A store is unreadable, and may have received a backup since it was last read. So do not claim that no backup
+		// exists.
 		j.add(Danger, testStoreHint, "no backup of this cluster was seen in any readable store")
 		j.setBrief("no backup of this cluster was seen")
 		j.setTopic(finding.BackupsUnknown)
@@ -75,7 +78,8 @@ func (j *judgement) checkBackupAge() {
 		j.add(Danger, hint, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
 		j.setBrief("the backup is overdue")
 		j.setTopic(finding.BackupOverdue)
-		if j.allStoresFail() { // the stores are the cause only if all of them fail
+		// Blame the stores for the overdue backup only if all of them fail.
+		if j.allStoresFail() {
 			j.setTopic(finding.BackupOverdue, j.storeNames()...)
 		}
 	}

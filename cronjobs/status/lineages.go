@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Lineage sums up the backups of one lineage in a store.
+// Lineage summarizes one lineage in a store. A lineage is a series of backups from one unbroken history of a cluster.
 type Lineage struct {
 	Name    string
 	Backups int
@@ -14,7 +14,8 @@ type Lineage struct {
 	Newest  time.Time // when the newest backup started
 }
 
-// EarlierLineages returns the lineages that precede the lineage of the store's newest trusted backup, oldest first.
+// EarlierLineages returns the store's past lineages, oldest first. A lineage is a series of backups from one unbroken
+// history of a cluster. The lineage of the newest trusted backup counts as current, and is omitted.
 func (s *Store) EarlierLineages() (earlier []Lineage) {
 	newest := s.newestMatching(func(b *Backup) bool { return b.Suspicious == "" })
 

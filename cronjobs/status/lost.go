@@ -46,14 +46,14 @@ func (l *Lost) String() string {
 const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
 	"each store; if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
-// FindLost returns a description of the data that the cluster has lost, or nil. The verdict, the alert, the audit and
-// etcdha recover all use it.
+// FindLost compares the cluster with its newest trusted backups, and describes the data that the cluster has lost. It
+// returns nil if no data is lost. The verdict, the alert, the audit and etcdha recover all use FindLost.
 //
 // The caller must read the stores before it observes the members, so that no backup is newer than the observation. The
-// stores must omit the backups that snapshot.Catalog.Whose assigns to other clusters.
+// caller must also remove other clusters' backups from the stores; snapshot.Catalog.Whose identifies them.
 //
-// FindLost returns nil if a newer backup was accepted. It also returns nil if the backups match neither the cluster ID
-// nor the name of a member.
+// A loss is no longer reported once the user has accepted a backup that was taken after the loss. FindLost ignores
+// backups that match neither the cluster ID nor the name of a member.
 func FindLost(o *Observation, before []Store) *Lost {
 	var lost *Lost
 	for i := range before {
@@ -81,8 +81,9 @@ func FindLost(o *Observation, before []Store) *Lost {
 
 // hasLostChanges reports whether the cluster lacks changes that the change log recorded after the given trusted backup.
 //
-// New writes soon raise the cluster's revision above the lost revisions. The loss is still visible then, because the
-// task that writes the change log has started a new lineage, which is marked as suspicious.
+// Right after such a loss, the cluster's revision is lower than the last logged revision. New writes soon hide that sign.
+// hasLostChanges therefore also checks a second sign: after a loss, the task that writes the change log starts a new
+// lineage (a new series of backups), which is marked as suspicious.
 func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	r := &o.Restore
 	isOwn := r.Store == s.Name && r.Backup.ID == trusted.ID && strings.HasPrefix(trusted.Lineage, o.ID+"-")
@@ -92,11 +93,12 @@ func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	return o.Revision < r.Revision || r.HasBranched
 }
 
-// wasBootstrappedAfter reports whether the cluster was bootstrapped again after a trusted backup, even though its revision has
-// caught up since. Package snapshot uses the same rule to assign a backup to a lineage.
+// wasBootstrappedAfter reports whether etcd bootstrapped a new, empty cluster after the given trusted backup. It detects
+// this even if new writes have since raised the revision above that of the backup.
 //
-// A new lineage counts only if one of its backups has a lower revision than the trusted backup. Otherwise the lineage
-// comes from a restore.
+// The evidence is a new lineage (a new series of backups) in which some backup has a lower revision than the trusted
+// backup. A new lineage without such a backup comes from a restore. Package snapshot uses the same rule to assign a
+// backup to a lineage.
 func (s *Store) wasBootstrappedAfter(trusted *Backup, o *Observation) bool {
 	b := s.newestMatching(o.ownsBackup)
 	if b == nil || b.Suspicious == "" {
@@ -132,7 +134,8 @@ func (o *Observation) memberNames() string {
 
 // Suspicious returns the store's newest backup if that backup is suspicious, and nil otherwise. It ignores emergency backups.
 func (s *Store) Suspicious() *Backup {
-	// A trusted backup supersedes older suspicious backups, even if the trusted backup is damaged.
+	// Skip a damaged backup only if it is suspicious. A trusted backup ends the search even if it is damaged, because it
+	// supersedes all older suspicious backups.
 	if b := s.newestMatching(func(b *Backup) bool { return b.Rung > Failed || b.Suspicious == "" }); b != nil && b.Suspicious != "" {
 		return b
 	}

@@ -26,11 +26,12 @@ func (c *Cluster) QuorumLost(now time.Time) bool {
 // InSight reports whether the store was read recently enough to rely on.
 func (s *Store) InSight(now time.Time) bool { return now.Sub(s.Read) <= Stale }
 
-// Unsaved reports whether the stores have backups, but no backup of the current lineage. This happens after the cluster
-// was restored, or was created again under its old name.
+// Unsaved reports whether the stores have backups, but all of them come from an earlier history of the cluster. This
+// happens after the cluster was restored, or was created again under its old name.
 func (c *Cluster) Unsaved() bool { return c.Latest(Listed) != nil && c.lacksCurrentLineage() }
 
-// newestOfCurrentLineage returns the newest restorable backup of the current lineage in a store.
+// newestOfCurrentLineage returns a store's newest restorable backup that has the running cluster's ID. If that ID is
+// unknown, backups with any ID count.
 func (c *Cluster) newestOfCurrentLineage(s *Store) *Backup {
 	for _, b := range slices.Backward(s.Backups) {
 		isUsable := !b.Emergency && b.Rung > Failed && !duration.IsFuture(b.Started, s.Read)
@@ -64,15 +65,17 @@ func (c *Cluster) BackupOverdue(s *Store, now time.Time) bool {
 	return newest.Started.Before(job.Expected)
 }
 
-// lacksCurrentLineage reports whether all stores were read, and none has a backup of the current lineage.
+// lacksCurrentLineage reports whether all stores were read, and none has a restorable backup with the running cluster's
+// ID.
 func (c *Cluster) lacksCurrentLineage() bool {
 	return !slices.ContainsFunc(c.Stores, func(s Store) bool { return s.Read.IsZero() || c.newestOfCurrentLineage(&s) != nil })
 }
 
 // Overdue reports whether a job has missed its last two scheduled runs. A failed run still counts as a run.
 //
-// If the job has no record or has a new schedule, only runs scheduled since this process loaded the cluster count. A
-// watch job, such as health, is never overdue, because it writes a record only when its result changes.
+// If the job has never recorded a run, or its schedule has changed, Overdue ignores the scheduled times before this
+// process loaded the cluster's configuration. Some jobs, such as health, record a run only when their result changes.
+// Such jobs are never overdue.
 func (c *Cluster) Overdue(j *Job) bool {
 	switch {
 	case j.Name.Traits().Watch:
@@ -85,8 +88,9 @@ func (c *Cluster) Overdue(j *Job) bool {
 
 // Fails reports whether the last run of a job failed.
 //
-// If the run failed because of a damaged backup, the failure ends when any backup passes the same check, even a manual
-// check. Damaged backups are reported separately.
+// There is one exception, for a verification or rehearsal that failed because of a damaged backup. Fails returns false
+// once any backup has passed the same kind of check, even in a manual run. The damaged backup itself is reported
+// separately.
 func (c *Cluster) Fails(j *Job) bool {
 	if j.Last == nil || j.Last.Passed {
 		return false

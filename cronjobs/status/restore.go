@@ -23,7 +23,8 @@ type Restore struct {
 	// Revision is the cluster's revision at the time Until.
 	Revision int64
 
-	// HasBranched is true if the cluster has continued from an earlier state, which started a suspicious lineage.
+	// HasBranched is true if the cluster was reverted to an older state and has kept running from there. Its backups
+	// since then form a new lineage (a separate series of backups), and are marked as suspicious.
 	HasBranched bool
 
 	// OfOther is true if Backup belongs to another cluster with the same name.
@@ -35,7 +36,8 @@ type Restore struct {
 	// Err explains why the restore would fail, and Hint says what to do. If Err is set, the fields above are zero.
 	Err, Hint string
 
-	// Asks is true if the restore could continue once the user chooses a lineage.
+	// Asks is true if the restore fails only because the store has several lineages (histories of the cluster), and the
+	// user must choose one.
 	Asks bool
 
 	// Unknown is true if Err comes from a store failure, which may be temporary.
@@ -59,7 +61,8 @@ func (j *judgement) checkRestore() {
 	case r.Unknown:
 		j.addWithError(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
-	case r.Asks && j.hasNamesake(): // the name conflict has its own reason
+	case r.Asks && j.hasNamesake():
+		// Add nothing here, because checkNamesakes reports that another cluster uses the same name.
 	case r.Asks:
 		j.addWithError(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
 			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
@@ -103,11 +106,12 @@ func (j *judgement) checkRecoveryKey() {
 	}
 }
 
-// backupWithDroppedKey detects that a recovery key may have been dropped from the recipients.
+// backupWithDroppedKey detects that new backups may no longer be encrypted to the recovery key, which is kept outside the
+// cluster.
 //
-// It examines the oldest encrypted backup of the lineage that a restore would use. Of that backup's recipients, it
-// considers those whose private keys are not on this host. It returns the backup if such recipients exist and none of
-// them can decrypt new backups. Otherwise it returns nil.
+// It examines the oldest encrypted backup in the lineage (the series of backups) that a restore would use. Each recipient
+// of that backup whose private key is not on this host may be the recovery key. If such recipients exist and none of them
+// can decrypt new backups, it returns the old backup. Otherwise it returns nil.
 func (j *judgement) backupWithDroppedKey() *Backup {
 	newest := &j.Restore.Backup
 	isOwn := func(key string) bool { return slices.Contains(j.Keys.Own, key) }

@@ -137,13 +137,15 @@ type Finding struct {
 	Code   string // stable identifier, such as member-down
 	Member string
 
-	// Involves lists the members that cause a cluster-wide finding, separated by commas.
+	// Involves is set for a finding about the whole cluster. It lists the members that cause the problem, separated by
+	// commas.
 	Involves string
 
 	Text   string
 	Remedy string
 
-	// Planned is true if the finding is caused by an etcdha command that holds a lock.
+	// Planned is true if the finding is an expected effect of a running etcdha command that holds a lock, such as a
+	// member restart.
 	Planned bool
 }
 
@@ -179,7 +181,8 @@ type Store struct {
 	Expires   time.Time // when the store's credentials expire; zero if unknown
 }
 
-// Tampering describes the backups of a store that were deleted or overwritten, and are still locked.
+// Tampering describes the backups that someone has deleted or overwritten in a store. It covers the backups whose
+// original object versions are still protected by an object lock.
 type Tampering struct {
 	Searched  bool // the last search for tampering succeeded
 	Backups   int
@@ -194,14 +197,14 @@ type Period struct{ Since, Until time.Time }
 // Length returns the length of the period. It returns 0 if Until is before Since, which happens when two clocks disagree.
 func (p Period) Length() time.Duration { return max(p.Until.Sub(p.Since), 0) }
 
-// Rung says how thoroughly a backup has been checked. Each rung includes the checks of the lower rungs.
+// Rung is a backup's level of verification. Each level includes the checks of the lower levels.
 type Rung int
 
-// The rungs, from lowest to highest.
+// The levels of verification, from lowest to highest.
 const (
 	Failed    Rung = iota // the newest report found damage in the backup
 	Listed                // the backup was verified while it was saved, like every backup
-	Sampled               // the stored bytes were verified again later
+	Sampled               // after the save, the stored bytes were compared with their checksums again
 	Verified              // the whole backup was verified again later
 	Rehearsed             // the backup was restored in a rehearsal
 )
@@ -264,7 +267,8 @@ type Certificate struct {
 
 // Slots are the times at which a job is scheduled to run.
 type Slots interface {
-	// Between counts the scheduled times after a and before b. The parameter most limits the result.
+	// Between counts the scheduled times after a and before b. It stops counting when the count reaches the last
+	// argument.
 	Between(a, b time.Time, most int) int
 }
 
@@ -276,8 +280,9 @@ type Job struct {
 	Slots    Slots  // the scheduled times; nil if unknown
 	Next     time.Time
 
-	// Expected is the second most recent scheduled time. A job is overdue if it has not run for that time or a later
-	// time. A store is overdue if its newest backup is older. Expected is zero until two scheduled times have passed.
+	// Expected is the job's second most recent scheduled time, or zero until two scheduled times have passed. The job is
+	// overdue if its last run was scheduled before Expected. For the snapshot job, a store is overdue if its newest
+	// backup started before Expected.
 	Expected time.Time
 
 	Running time.Time // start of the current run; zero if the job is not running
@@ -318,7 +323,7 @@ type Emergency struct {
 	Backup string // ID of the latest emergency backup; empty if none was saved yet
 }
 
-// RecoveryTried is the job name in the [Record] of a run of etcdha recover --dry-run.
+// RecoveryTried is the job name under which a run of "etcdha recover --dry-run" is saved as a [Record].
 const RecoveryTried jobname.Name = "recovery"
 
 // Record describes one run of a job. Records are stored next to the backups.

@@ -27,8 +27,9 @@ func (c *Cluster) SettledVoters() []string {
 	return ids
 }
 
-// StoresWithOtherVoters returns the stores whose newest backup lists other voters than the given ones. The ids must be
-// sorted. The newest backup is used even if it is suspicious, because a new backup would be suspicious too.
+// StoresWithOtherVoters returns the stores whose newest backup records a different set of voters than ids, which must be
+// sorted. It does not skip a newest backup that is suspicious (one that seems to lack data). Taking another backup would
+// not help in that case, because the new backup would be suspicious too.
 func (c *Cluster) StoresWithOtherVoters(ids []string) (stores []Store) {
 	for _, s := range c.Stores {
 		b := c.newestOfCurrentLineage(&s)

@@ -17,7 +17,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Backup returns what the manifest says about a backup. Its rung is [status.Listed] until [Prove] has read the reports.
+// Backup returns what the manifest says about a backup. The backup's level of verification is [status.Listed] until
+// [Prove] has read the reports of later checks.
 func Backup(b *snapshot.Backup) status.Backup {
 	seen := status.Backup{
 		ID: b.ID, Lineage: b.Cluster.Lineage, Emergency: b.Kind == snapshot.KindEmergency,
@@ -118,8 +119,9 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 	return nil
 }
 
-// showsDamage reports whether report r found damage that still counts. The other report can disprove the damage only if it is
-// newer than r. A report that checked only the stored bytes cannot disprove damage. Report names sort in chronological order.
+// showsDamage reports whether report r found damage that the other report does not disprove. To disprove the damage, the
+// other report must be newer than r, must have found no damage, and must have checked more than the checksums of the
+// stored bytes. Report names sort in chronological order.
 func showsDamage(r, other *snapshot.Report) bool {
 	if r == nil || r.Sound() {
 		return false
