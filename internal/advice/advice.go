@@ -110,7 +110,8 @@ func (l Layout) Rebuild(name string, peerURLs []string) string {
 	return l.Line(Change{Verb: "replace", Names: []string{name, name}, PeerURLs: peerURLs})
 }
 
-// The following changes need no work on a host, so their command lines are the same in every layout.
+// The functions below return commands that need no access to the members' hosts. These commands therefore do not depend
+// on the [Layout].
 
 // Promote returns the command line that promotes a learner to a voter.
 func Promote(name string) string { return ByHand.Line(Change{Verb: "promote", Names: []string{name}}) }

@@ -15,14 +15,14 @@ type RemovedHost struct {
 	UsesOwnEtcd bool // the host runs a kube-apiserver that uses only the local etcd
 }
 
-// CleanUp returns the command line that cleans up the host, or "" if no address identifies the host.
+// CleanUp returns the command line that cleans up the host. The command identifies the host by one of its IP addresses.
+// CleanUp returns "" if no address is suitable.
 //
-// The argument lists the names and addresses of the current members. The command line never identifies the host by one of
-// these, because the command would then remove a current member. Nor does it use the host name, which may now resolve to
-// a replacement host.
+// taken lists the names and addresses of the current members. CleanUp skips these addresses, because the command would
+// otherwise remove a current member. It never uses the host name, which may now resolve to a replacement host.
 func (h RemovedHost) CleanUp(taken []string) string {
-	// An etcd that runs as a systemd unit counts as external, even if the host also runs an apiserver. The Kubernetes node
-	// is then not removed. etcdha member remove follows the same rule.
+	// Decide whether the command also removes the Kubernetes node. It does not if etcd runs as a systemd unit: such an
+	// etcd counts as external, even if the host also runs an apiserver. "etcdha member remove" follows the same rule.
 	layout := OfHost(h.HasKubelet && h.UsesOwnEtcd && !h.HasEtcdUnit)
 
 	for _, address := range h.Addresses {

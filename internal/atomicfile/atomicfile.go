@@ -118,11 +118,12 @@ func (f *File) commit(place func(from, to string) error) error {
 	return nil
 }
 
-// DrainDisk makes the disk flush its own write cache. The cache of a virtual disk can be so large that the final fsync
-// takes seconds and blocks all other fsyncs.
+// DrainDisk makes the disk flush its own write cache. A virtual disk can have a very large cache. Without DrainDisk, the
+// fsync in Commit could then take seconds and block all other fsyncs.
 //
-// DrainDisk syncs the directory, because syncing the file would write the whole file at once. It returns only I/O errors.
-// If the file system does not support fsync, Commit reports that later.
+// DrainDisk triggers the flush with an fsync of the directory. An fsync of the file would also write all of the file's
+// pending data at once. DrainDisk returns only I/O errors. If the file system does not support fsync, Commit reports that
+// later.
 func (f *File) DrainDisk() error {
 	if err := SyncDir(filepath.Dir(f.path)); errors.Is(err, syscall.EIO) {
 		return err

@@ -21,7 +21,8 @@ import (
 // A Set is a comma-separated list of key names, as stored in backup manifests. An empty Set means that the keys are unknown.
 type Set string
 
-// Names of the keys. None is the set that is known to contain no key.
+// These constants name the private keys of a control plane. The special value None means that a backup is known to
+// contain none of these keys.
 const (
 	None            Set = "none"
 	CA              Set = "ca"
@@ -80,8 +81,9 @@ func In(files map[string][]byte) Set {
 	return cmp.Or(Set(strings.Join(slices.Compact(found), ",")), None)
 }
 
-// underExternalCA lists the key files that kubeadm uses instead of a CA's private key when the CA is external. Each entry
-// names the CA certificate that must be in the same directory, and the key that the file replaces.
+// underExternalCA describes a kubeadm host with an external CA. Such a host lacks the CA's private key, and has keys for
+// already signed certificates instead. The map is indexed by the file names of those keys. The field ca is the CA
+// certificate that must be in the same directory. The field key is the CA key that the file substitutes for.
 var underExternalCA = map[string]struct {
 	ca  string
 	key Set
@@ -121,8 +123,8 @@ func classifyKey(name string, data []byte, certificates []*x509.Certificate) Set
 	return CA
 }
 
-// IsKey reports whether a file contains a certificate, a key, or the keys for encryption at rest. All other files may
-// differ between hosts.
+// IsKey reports whether a file contains a certificate, a key, or the keys for encryption at rest. A file that is not a
+// key in this sense is allowed to differ between hosts.
 func IsKey(name string, data []byte) bool {
 	text := string(textfile.Decode(data))
 	hasKey := strings.Contains(text, "-----BEGIN ") || strings.Contains(text, "EncryptionConfig")

@@ -12,8 +12,8 @@ import (
 )
 
 // File is a file that [File.Write] and [Copy] fill sequentially. A background goroutine reads the written bytes back and
-// hashes them. Hashing is slower than copying, so the caller can check the pages of the complete file while the hashing
-// continues.
+// hashes them. Hashing is slower than copying, so it continues after the file is complete. The caller can use that time
+// to check the file's bbolt pages.
 type File struct {
 	Meter *diskspace.Meter // checks the free disk space before writes; may be nil
 

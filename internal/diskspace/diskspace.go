@@ -20,7 +20,8 @@ type Priority int
 const (
 	// Routine work leaves [EtcdReserve] bytes free on a disk that holds etcd's data. Routine is the default priority.
 	Routine Priority = iota
-	// Deferrable work leaves the same reserve, and also keeps the free space of a node above kubelet's eviction thresholds.
+	// Deferrable work leaves [EtcdReserve] bytes free, like Routine work. On a Kubernetes node, it also leaves enough
+	// free space that kubelet does not evict pods.
 	Deferrable
 	// Urgent work, such as a restore or an emergency backup, may use all free space.
 	Urgent
@@ -44,8 +45,9 @@ func WithDefault(ctx context.Context, p Priority) context.Context {
 
 type temporaryKey struct{}
 
-// Temporary returns a context for writing files that are removed when the work ends. Such files may use a sixteenth of the
-// free space at any priority, because a backup matters most when the disk is nearly full.
+// Temporary returns a context for writing files that are removed when the work ends. Such files may always use a
+// sixteenth of the free space, even space that is reserved for etcd or kubelet. This exception lets a backup run on a
+// nearly full disk, where a backup matters most.
 func Temporary(ctx context.Context) context.Context {
 	return context.WithValue(ctx, temporaryKey{}, true)
 }
@@ -61,7 +63,9 @@ type reservation struct {
 // the number of bytes that the other writer still needs.
 func Behind(ctx context.Context, dir string, bytes func() int64) context.Context {
 	d, err := measure(dir)
-	if err != nil { // the other writer will fail too, and needs no room
+	if err != nil {
+		// The directory cannot be inspected, so the other writer will fail there too. No room has to be left for that
+		// writer.
 		return ctx
 	}
 	return context.WithValue(ctx, reservationKey{}, reservation{d, bytes})
@@ -73,8 +77,8 @@ const (
 	WALSegment = 64_000_000
 
 	// walGrowth is the number of bytes by which the WAL can grow. A new member has two WAL files. An older member has up
-	// to seven: five for --max-wals, one that waits to be purged, and one that is preallocated. The worst case is assumed,
-	// because only etcd's user account can count the files.
+	// to seven: five for --max-wals, one that waits to be purged, and one that is preallocated. Only etcd's user account
+	// can count the existing files, so walGrowth assumes the worst case: growth from two files to seven.
 	walGrowth = (7 - 2) * WALSegment
 
 	// dbGrowth allows bbolt to extend the db file twice (bbolt.DB.AllocSize).
@@ -83,15 +87,16 @@ const (
 	// EtcdReserve is the number of free bytes that etcd needs to keep running, provided that its data grows only a little.
 	EtcdReserve = walGrowth + dbGrowth
 
-	// kubeletPercent is the percentage of [Disk.Size] that must stay free for kubelet. By default, kubelet evicts pods if
-	// less than 15 % of the image disk is available (imagefs.available; nodefs.available is 10 %). kubeletPercent is one
-	// point above 15, because kubelet measures against a larger total: unlike Disk.Size, its total includes the 5 % that
-	// ext4 reserves for root.
+	// kubeletPercent is the percentage of [Disk.Size] that must stay free so that kubelet does not evict pods. By
+	// default, kubelet requires 15 % on the image disk (imagefs.available) and 10 % on its own disk (nodefs.available).
+	//
+	// The value is 16 instead of 15, because kubelet counts a larger disk size than Disk.Size. Its size includes the 5 %
+	// that ext4 reserves for root.
 	kubeletPercent = 16
 
-	// temporaryDivisor limits [Temporary] files to 1/temporaryDivisor of the free space. If only kubeletPercent is free, the files use
-	// at most 1 % of the disk, so kubelet does not evict pods. If only [EtcdReserve] is free, the files use less than
-	// dbGrowth, so the WAL can still grow fully.
+	// temporaryDivisor limits [Temporary] files to 1/16 of the free space. This share is harmless even if only the
+	// reserved space is free. With 16 % of the disk free, the files use at most 1 % of the disk, so kubelet does not
+	// evict pods. With [EtcdReserve] bytes free, the files use less than dbGrowth, so the WAL can still grow fully.
 	temporaryDivisor = kubeletPercent / (kubeletPercent - 15)
 )
 
@@ -127,14 +132,16 @@ func checkMore(ctx context.Context, dir string, written, need int64, hint string
 	priority, _ := ctx.Value(priorityKey{}).(Priority)
 	hasAmpleRoom := d.Free-need >= max(EtcdReserve, d.kubeletShare(priority))
 
-	// Searching for etcd reads all processes, so search only if a reserve could change the result.
+	// The search for etcd's disks is expensive, because it inspects all processes. Skip the search if the write is
+	// allowed anyway: the disk has ample room, or the work is urgent.
 	if !hasAmpleRoom && priority != Urgent {
 		d = thisHost().describe(d)
 	}
 	return fail.WithHint(d.check(priority, need), "%s", hint)
 }
 
-// isSmall reports whether a file's final size is at most 1/temporaryDivisor of the space that would be free without the file.
+// isSmall reports whether a file's final size is at most 1/temporaryDivisor of the free space. The bytes that the file
+// already occupies count as free.
 func (d Disk) isSmall(written, need int64) bool {
 	return written+need <= (d.Free+written)/temporaryDivisor
 }

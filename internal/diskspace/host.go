@@ -123,7 +123,8 @@ func findHost(dataDirs []string) *host {
 		h.addRunning(files)
 	}
 
-	// Only root can read kubeadm's manifest and see the open files of its etcd, so fall back to the default directory.
+	// If no etcd was found, try the default data directory. A non-root process finds no kubeadm etcd, because it can
+	// neither read the manifest nor see etcd's open files.
 	if len(h.etcd) == 0 {
 		h.addDataDir(datadir.Default)
 	}
@@ -134,7 +135,8 @@ func findHost(dataDirs []string) *host {
 }
 
 func (h *host) addDataDir(dir string) {
-	if _, err := os.Stat(filepath.Join(dir, "member")); os.IsNotExist(err) { // a mount may have created the directory
+	// Look for the "member" subdirectory. dir itself may exist only as a mount point, without any etcd data.
+	if _, err := os.Stat(filepath.Join(dir, "member")); os.IsNotExist(err) {
 		return
 	}
 	owner, _ := datadir.In(dir).Owner()

@@ -24,7 +24,8 @@ func NewMeter(ctx context.Context, dir, hint string) *Meter {
 	return &Meter{check: func(written, need int64) error { return checkMore(ctx, dir, written, need, hint) }}
 }
 
-// Allow must be called before n bytes are written. It returns only [ErrReserved], because the write itself reports a full disk.
+// Allow checks whether n more bytes may be written, and must be called before each write. The only error that it returns
+// is [ErrReserved]. It ignores a full disk, because the write itself then fails.
 func (m *Meter) Allow(n int64) error {
 	if m == nil {
 		return nil
@@ -33,7 +34,9 @@ func (m *Meter) Allow(n int64) error {
 	if m.allowed < n {
 		step := max(n, meterStep)
 		err := m.check(m.written, step)
-		if errors.Is(err, ErrReserved) { // the file may need much less than a whole step
+		if errors.Is(err, ErrReserved) {
+			// The disk has no room for meterStep bytes, but the file may be almost complete. Check only the requested n
+			// bytes.
 			step = n
 			err = m.check(m.written, n)
 		}

@@ -10,8 +10,9 @@ const (
 	maxHashPause      = time.Second
 )
 
-// HashPause estimates how long a HashKV request blocks the writes of a member. The size of the db is in bytes. If isShort
-// is false, etcdha requests a hash only on the user's demand, or while a CORRUPT alarm already blocks all writes.
+// HashPause estimates how long a HashKV request blocks the writes of a member. sizeInUse is the db size in bytes. isShort
+// reports whether the pause is short enough for routine checks. Otherwise etcdha requests a hash only if the user asks
+// for one, or if a CORRUPT alarm already blocks all writes.
 func HashPause(sizeInUse, records int64) (pause time.Duration, isShort bool) {
 	pause = time.Duration(float64(sizeInUse)/(1<<30)*float64(hashTimePerGiB)) + time.Duration(records)*hashTimePerRecord
 	return pause, pause <= maxHashPause

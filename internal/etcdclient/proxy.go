@@ -21,8 +21,8 @@ import (
 // only, so the client connects directly if the proxy fails. gRPC's own dialer has no such fallback, so this file provides
 // one.
 
-// proxyHeadStart is how long the client waits for the proxy before it also tries a direct connection. The direct
-// connection gets the other half of the default dial timeout.
+// proxyHeadStart is how long the client waits for the proxy before it also tries a direct connection. It is half of the
+// default dial timeout, which leaves the other half for the direct connection.
 const proxyHeadStart = defaultDialTimeout / 2
 
 // maxProxyReply limits the size in bytes of the header in a proxy's reply.

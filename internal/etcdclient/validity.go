@@ -79,7 +79,9 @@ func (c Config) outOfDate(endpoint string, err error) error {
 		var last validityProblem
 		for _, cert := range certs {
 			p, ok := validityProblemOf(cert)
-			if !ok { // a renewed CA is often kept beside the old one
+			if !ok {
+				// This certificate is valid, so the file is fine. A CA file often holds a renewed certificate next to the
+				// expired one.
 				last = validityProblem{}
 				break
 			}

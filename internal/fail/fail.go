@@ -86,8 +86,9 @@ func (m *marked) Is(target error) bool { return target == m.kind }
 // opaque hides the hint of an error.
 type opaque struct{ err error }
 
-// Error indents all lines after the first. Callers cannot unwrap an opaque error, so only the indentation shows where the
-// parts of a joined error begin.
+// Error returns the message, with all lines after the first indented. If the error is later joined with others, the
+// indentation shows which lines belong to it. Callers have no other way to tell, because they cannot unwrap an opaque
+// error.
 func (o opaque) Error() string { return strings.ReplaceAll(o.err.Error(), "\n", "\n  ") }
 
 func (o opaque) Is(target error) bool { return errors.Is(o.err, target) }

@@ -71,8 +71,9 @@ func Group(facts []Fact) []Cause {
 	return causes
 }
 
-// nameObstacles extends the warning about an unfinished membership change or restart. It adds a note for each member that
-// a separate warning reports as down. etcdha may refuse to continue the work until those members are back.
+// nameObstacles extends each warning about an unfinished membership change or restart. It adds a note for every member
+// that is down according to another warning. The note matters because etcdha may refuse to finish the change or restart
+// while those members are down.
 func nameObstacles(causes []Cause) {
 	for i := range causes {
 		work := &causes[i]
@@ -91,7 +92,8 @@ func nameObstacles(causes []Cause) {
 
 // obstacleNote returns a note about a member that is down. The note is shown under c, a warning about unfinished work.
 func (c *Cause) obstacleNote(member string) string {
-	// If a restart has stopped a member, only that member's host has a record of it. Other hosts cannot be sure.
+	// An interrupted restart records which member it has stopped, but only on that member's host. On other hosts, c names
+	// no member, so the note can only say that the restart may be the cause.
 	if c.Code == RestartUnfinished && len(c.Subjects) == 0 {
 		return "the restart may have stopped " + member + "; in that case, continuing brings it back"
 	}
@@ -111,7 +113,8 @@ func (c *Cause) addEffect(effect Fact, isShown bool) {
 	c.Weight = max(c.Weight, effect.Weight)
 
 	switch {
-	case effect.Code == QuorumAtLimit && c.Code != AlarmCorrupt: // that alarm has already stopped the cluster
+	case effect.Code == QuorumAtLimit && c.Code != AlarmCorrupt:
+		// Warn that one more failure will stop the cluster, unless a CORRUPT alarm has already stopped it.
 		c.Text += ". " + AtLimit
 	case effect.Code == QuorumLost && c.Code == QuorumNoLeader:
 		c.Remedy += "\nif that lasts: " + effect.Remedy

@@ -51,7 +51,7 @@ var (
 // A rule links causes to their effects. The user sees the remedy for the cause instead of the remedies for the effects.
 type rule struct {
 	causes      codes
-	shows       codes // effects whose text remains as a detail
+	shows       codes // effects that are shown as detail lines under the cause
 	hides       codes // effects that are omitted
 	sameSubject bool  // the cause and the effect must concern the same member or store
 }
@@ -64,7 +64,8 @@ var rules = []rule{
 	{causes: codes{TwoClusters, OtherCluster, HistoriesDiffer}, shows: codes{MemberDown, NeverStarted}},
 	{causes: codes{CertificateExpired}, shows: codes{EtcdUnchecked, PeerCertificateInvalid}},
 	{causes: codes{QuorumLost, QuorumNotSeen}, shows: memberIsOut, hides: codes{MemberUnhealthy}},
-	{causes: codes{EtcdUnchecked}, shows: codes{JobOverdue, CaptureBehind, CaptureFailing}}, // the fault may be only on this host
+	// The failure to check etcd may be limited to this host, so these effects are still shown.
+	{causes: codes{EtcdUnchecked}, shows: codes{JobOverdue, CaptureBehind, CaptureFailing}},
 	{
 		causes: codes{QuorumLost, EtcdDown, EtcdUnchecked},
 		shows:  codes{MemberLeaderless, EmergencySaved, BackupOverdue, JobFailedAtEtcd},
@@ -85,7 +86,8 @@ var rules = []rule{
 	{causes: codes{MemberMoved, PeerCertificateInvalid, MemberLeaderless}, shows: codes{MemberCutOff, MemberBehind}, sameSubject: true},
 	{causes: memberIsOut, shows: codes{MemberError, ListsDiffer, ZoneQuorum}, hides: codes{QuorumAtLimit}, sameSubject: true},
 
-	// Unfinished work explains findings about the voters, unless a failed member has already explained them.
+	// An unfinished recovery or membership change explains findings about the voters. If a failed member explains the
+	// same findings, the earlier rules take precedence.
 	{causes: codes{RecoveryUnfinished, ChangeUnfinished}, shows: codes{ApiserversUseFew}, hides: betweenSteps},
 
 	// The cluster accepts no writes, or has lost writes.
@@ -100,8 +102,8 @@ var rules = []rule{
 	{causes: codes{DaemonStarting}, shows: codes{NotYet, CaptureStarting}},
 }
 
-// links reports whether the rule treats the first fact as the cause of the second. A notice is never the cause of a more
-// severe fact.
+// links reports whether the rule treats the first fact as the cause of the second. A fact with the weight Notice cannot
+// be the cause of a fact with a higher weight.
 func (r rule) links(cause, effect Fact) bool {
 	isEffect := slices.Contains(r.shows, effect.Code) || slices.Contains(r.hides, effect.Code)
 	if !isEffect || !slices.Contains(r.causes, cause.Code) {

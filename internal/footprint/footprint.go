@@ -11,21 +11,22 @@ import (
 )
 
 const (
-	// A job needs a base of 128 MiB if it uploads to S3 (the benchmark measured 108 MiB), plus 24 bytes per key. One GiB
-	// of db holds at most a million keys, unless the keys are small.
+	// runMiB is the base memory of a job that uploads to S3; the benchmark measured 108 MiB. runMiBPerGiB is the extra
+	// memory for each GiB of db. A job needs 24 bytes per key, and one GiB holds at most a million keys, unless the keys
+	// are small.
 	runMiB, runMiBPerGiB = 128, 32
 
 	// The process that runs a rehearsal needs less memory than a job, because it uploads nothing.
 	rehearsalBase = 64 << 20 // bytes
 	rehearsalKey  = 24       // bytes for each live key
 
-	// Each member of a rehearsal is an etcd that holds an index of all keys and a map of all pages in memory. The estimate
-	// is also the member's Go memory limit. Without a limit, a member used 565 MiB for a million keys in a 1.5 GiB db, and
-	// 431 MiB for a million small keys.
+	// The next constants estimate the memory of each etcd member that a rehearsal starts. A member holds an index of all
+	// keys and a map of all pages in memory. etcdha also sets the estimate as the member's Go memory limit. Without that
+	// limit, a member used 565 MiB for a million keys in a 1.5 GiB db, and 431 MiB for a million small keys.
 	memberBase    = 64 << 20 // bytes
 	memberDBShare = 16       // a member needs 1/16 of the db size
 	memberKey     = 320      // bytes for each live key
-	usualKeyShare = 8        // if the key count is unknown, keys need 1/8 of the db size (one key per 2.5 KiB)
+	usualKeyShare = 8        // if the key count is unknown, assume 1/8 of the db size as memory for keys (one key per 2.5 KiB)
 
 	// APIServer is the memory in bytes for the kube-apiserver that a rehearsal starts. That apiserver caches no objects.
 	// Version 1.36 used 300 MiB.
@@ -78,7 +79,8 @@ func check(limit, dbSize, keys int64, members int, others int64) error {
 		return nil
 	}
 
-	// Find the smallest --db-size whose manifests request enough memory.
+	// For the hint, find the smallest --db-size value with which the generated Kubernetes manifests request enough
+	// memory.
 	gibibytes := GiB(dbSize)
 	for Rehearsal(gibibytes, members) < need {
 		gibibytes++

@@ -41,7 +41,8 @@ func (t transition) closesBefore(other transition) bool {
 	return t.at < other.at
 }
 
-// changed is the server's ConnState hook. The server calls the hook for a new connection before it accepts the next connection.
+// changed is the server's ConnState hook. It can enforce the connection limit, because the server calls it for each new
+// connection before accepting the next one.
 func (l *limiter) changed(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -64,7 +64,8 @@ func (f Files) Owner() (Owner, error) {
 // IsEmptied reports whether a data directory exists but has no WAL. etcd treats such a directory as new. walDir is ""
 // unless the WAL has a separate directory.
 //
-// IsEmptied returns false for a missing or unreadable directory, because a sandbox may be hiding the directory.
+// IsEmptied returns false for a missing or unreadable directory. The data may still exist in that case, because this
+// process may run in a sandbox that hides the directory.
 func IsEmptied(dir, walDir string) bool {
 	_, err := os.ReadDir(cmp.Or(walDir, dir))
 	if err != nil {

@@ -60,8 +60,8 @@ func parseConfig(data []byte) (flags []string, err error) {
 	return sectionFlags(settings, ""), nil
 }
 
-// sectionFlags returns the settings in one section of a configuration file as flags. It omits keys that are named like
-// a flag but that etcd ignores.
+// sectionFlags returns the settings in one section of a configuration file as flags. It omits keys that etcd ignores:
+// keys in the wrong section, and settings that work only as flags.
 func sectionFlags(settings map[string]any, section string) (flags []string) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		name := strings.TrimPrefix(strings.TrimSuffix(section, "transport-security"), "client-") + key

@@ -20,7 +20,8 @@ func (s *Setup) Set(name, value string) (_ *Setup, err error) {
 				"start etcd with flags or variables in place of --config-file")
 		}
 
-		// With a configuration file, etcd 3.5 has no default for the compaction mode.
+		// The retention setting needs a compaction mode. etcd 3.5 has no default mode when it reads a configuration file,
+		// so set the mode explicitly.
 		if name == "auto-compaction-retention" && s.Value(compactionMode) == "" {
 			if s, err = s.Set(compactionMode, "periodic"); err != nil {
 				return nil, err
@@ -58,7 +59,8 @@ func (s *Setup) set(name, value string) *Setup {
 		case !isBare:
 			after = s.with(file, name, value)
 		case after != nil:
-			// The old flag had no value to replace, so it was removed above. Add it again with the value.
+			// The flag was written without a value (--flag), so it could not be edited and was removed above. Add it
+			// again as --flag=value.
 			after = after.with(file, name, value)
 		}
 
@@ -105,9 +107,9 @@ func (s *Setup) withDropIn(name, value string) *Setup {
 	return nil
 }
 
-// takesDropIn reports whether new settings belong in a drop-in. They do if an OS package owns the unit. They also do if
-// the command line lacks even --name. A new flag is inserted next to an existing flag, and such a command line may have
-// none.
+// takesDropIn reports whether new settings belong in a systemd drop-in instead of the unit. That is the case if an OS
+// package owns the unit. It is also the case if etcd's command line has no --name. Such a command line may have no flags
+// at all, and this package can insert a new flag only next to an existing flag.
 func (s *Setup) takesDropIn() bool {
 	return IsPackaged(s.Path) || s.showsCommandLine() && Map(s.command)["name"] == ""
 }
@@ -148,7 +150,9 @@ func (s *Setup) with(file, name, value string) *Setup {
 
 	for _, anchor := range []string{name, initialCluster, "name", "data-dir"} {
 		old, set := Value(s.Flags, anchor)
-		if !set && anchor != name { // a file may contain the setting with an empty value
+		// Skip anchors that are not set. Always try the named setting itself, because the file may contain it with an
+		// empty value.
+		if !set && anchor != name {
 			continue
 		}
 		if anchor == name && old == value {
@@ -188,7 +192,8 @@ func candidates(text, anchor, old, name, value string) func(yield func(string) b
 		`(?:` + written + `|[^\s"']*[$%][^\s"']*)(["']{0,2})`) // the value may be written as $NAME or %H, which systemd expands
 
 	return func(yield func(string) bool) {
-		// Try each occurrence of the old value, because the value may come from a variable with any name.
+		// Try replacing each occurrence of the old value in the text. A search for the setting's name is not enough,
+		// because a flag may take its value from a variable with any name.
 		if name == anchor && old != "" {
 			for _, at := range regexp.MustCompile(written).FindAllStringIndex(text, -1) {
 				if !yield(text[:at[0]] + value + text[at[1]:]) {
@@ -197,8 +202,8 @@ func candidates(text, anchor, old, name, value string) func(yield func(string) b
 			}
 		}
 
-		// Try replacing all occurrences of a repeated flag. A manifest repeats flags if its node joined with the guard
-		// against starting without data; see [IsGuarded].
+		// If the flag is repeated, try replacing all of its occurrences. A manifest has repeated flags if its node joined
+		// the cluster with the settings that keep etcd from starting without data; see [IsGuarded].
 		repeated := regexp.MustCompile(`--` + name + `=[^\s"']*`)
 		if name == anchor && len(repeated.FindAllString(text, 2)) > 1 && !yield(repeated.ReplaceAllLiteralString(text, "--"+name+"="+value)) {
 			return
@@ -220,13 +225,15 @@ func candidates(text, anchor, old, name, value string) func(yield func(string) b
 
 			open := part(1)
 			closing := part(4)
-			if len(closing) < len(open+part(3)) { // the same quotes also enclose later settings
+			// If an opening quote is not closed here, it also encloses the following settings. The new setting then needs
+			// no opening quote.
+			if len(closing) < len(open+part(3)) {
 				open = ""
 			}
 			closing = closing[:min(len(closing), len(open+part(3)))]
 			end := at[8] + len(closing)
 
-			// Try the new setting on its own line, as a list item, and as a word of a command line.
+			// Try three ways to insert the new setting: on its own line, as a list item, and as a word of a command line.
 			before := text[strings.LastIndexByte(text[:at[0]], '\n')+1 : at[0]]
 			for _, between := range []string{lineEnd + before, ", ", " "} {
 				if !yield(text[:end] + between + open + key + part(3) + value + closing + text[end:]) {
@@ -246,7 +253,8 @@ func (s *Setup) differsOnlyIn(name, value string, before *Setup) bool {
 
 	now := settings(s.Flags)
 	was := settings(before.Flags)
-	// Check every occurrence of the setting. It occurs twice if an ETCD_ variable is also expanded in a flag.
+	// Check every occurrence of the setting. It can occur twice: as an ETCD_ variable, and as a flag whose value refers
+	// to that variable.
 	hasOtherValue := slices.ContainsFunc(now[name], func(v string) bool { return v != value })
 	hasValue := !hasOtherValue && s.Value(name) == value
 

@@ -92,17 +92,18 @@ func Values(args []string, name string) (items []string) {
 
 // Complete reports whether a command line holds all settings of a member, so that a missing flag has its default value.
 //
-// Every cluster member needs a name. If --name is on the command line, Complete therefore assumes that the environment
-// holds no settings. It returns false if there is a --config-file.
+// The answer is a heuristic. Every cluster member needs a name, so a member that is configured by flags has --name on its
+// command line. If --name is present, Complete assumes that no environment variables add settings. Complete returns false
+// if there is a --config-file.
 func Complete(args []string) bool {
 	_, named := Value(args, "name")
 	_, file := Value(args, "config-file")
 	return named && !file
 }
 
-// Setting returns the effective value of a flag for an etcd with this command line. If the flag is absent, it returns the
-// last argument, which is the flag's default. It returns "" if the value may come from the environment or a configuration
-// file.
+// Setting returns the effective value of a flag for an etcd with this command line. The parameter unset is etcd's
+// default, which Setting returns if the flag is absent. Setting returns "" if the value may come from the environment or
+// a configuration file.
 func Setting(args []string, name, unset string) string {
 	value, set := Value(args, name)
 	_, file := Value(args, "config-file") // with this flag, etcd ignores all other flags and variables
@@ -146,7 +147,8 @@ func OfProcess(pid int) []string {
 		return nil
 	}
 
-	// With a configuration file, etcd ignores all flags and variables.
+	// With a configuration file, etcd ignores all flags and variables, so return only the file's settings. etcd's default
+	// name comes first, so that a name in the file overrides it.
 	return append([]string{"--name=default"}, flags...)
 }
 

@@ -32,8 +32,8 @@ type Setup struct {
 	// Err, if not nil, is the reason why no command may stop, start or change this etcd.
 	Err error
 
-	// Unknown is the reason why the data directory cannot be determined from the setup's files. A nil value does not
-	// guarantee that the directory is known.
+	// Unknown explains why the setup's files do not reveal the data directory. The directory may also be unknown when
+	// this field is nil.
 	Unknown error
 
 	host    fs.FS

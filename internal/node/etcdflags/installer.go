@@ -11,8 +11,9 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// findInstaller returns the installer of a host, or nil. A host may have leftovers of other installers, so an installer
-// with etcd data is preferred, followed by an installer with a unit.
+// findInstaller returns the installer of a host, or nil. Files of previously used installers may remain on a host, so
+// several installers can match. findInstaller prefers an installer that has etcd data, and next an installer that has a
+// systemd unit.
 func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 	units := serviceUnits(host)
 	for _, row := range installer.Table {
@@ -43,7 +44,9 @@ func detectInstallation(host fs.FS, row installer.Row, units map[string]string) 
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		s := Setup{Path: units[name], Name: name, host: host}
 		u := s.readService()
-		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // a wrapper script hides the arguments
+		// The unit may start a wrapper script, which hides the installer's arguments. So a unit that is named after the
+		// installer also counts, unless it starts an agent.
+		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent")
 		if isWrapped || slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
 			unit = s
 			started = u
@@ -57,7 +60,9 @@ func detectInstallation(host fs.FS, row installer.Row, units map[string]string) 
 
 	switch {
 	case exists(host, i.Mark):
-	case unit.Path != "": // a new data disk lacks the Mark path, so the unit is the evidence
+	case unit.Path != "":
+		// The Mark path is missing, for example on a new data disk. The unit still shows that the host uses this
+		// installer.
 		i.Mark = unit.Path
 	default:
 		return nil, false
@@ -68,7 +73,9 @@ func detectInstallation(host fs.FS, row installer.Row, units map[string]string) 
 // rootOf returns the --data-dir of an installer, or "".
 func rootOf(i *installer.Installer, s installer.Server) string {
 	root := s.Value("data-dir")
-	if !slices.Contains(s.Args, "controller") { // for k0s, -d means --debug
+	// Only k0s has the "controller" command. Do not read -d as the data directory there, because for k0s it means
+	// --debug.
+	if !slices.Contains(s.Args, "controller") {
 		root = cmp.Or(s.Value("data-dir", "d"), s.Environment[strings.ToUpper(i.Name)+"_DATA_DIR"])
 	}
 	return strings.TrimSuffix(root, "/")

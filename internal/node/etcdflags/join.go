@@ -23,9 +23,9 @@ func Bootstraps(args []string) (bootstraps, known bool) {
 	return state != existing, state != ""
 }
 
-// IsGuarded reports whether the named member refuses to start without data. That needs two things: the member must not
-// bootstrap a new cluster, and its --initial-cluster must list no other member. Otherwise, it could get its old id from
-// that other member.
+// IsGuarded reports whether the named member refuses to start without data. Two conditions must hold. First, the member
+// must not bootstrap a new cluster. Second, its --initial-cluster must list no other member. If another member were
+// listed, the empty member could fetch its old id from there and start.
 func IsGuarded(args []string, name string) bool {
 	bootstraps, known := Bootstraps(args)
 	isOther := func(member string) bool { return !strings.HasPrefix(member, name+"=") }

@@ -10,8 +10,9 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// updateReferences updates the places where a kubeadm manifest repeats a changed setting: the annotation and the
-// probes. With outdated probes, kubelet would kill etcd, but only minutes after the change.
+// updateReferences updates the other places where a kubeadm manifest contains the value of a changed setting: the
+// annotation with the client URLs, and the probes. An outdated probe would make kubelet kill etcd. That would happen
+// minutes later, when the change already seems to have worked.
 func (s *Setup) updateReferences(before *Setup, name string) (*Setup, error) {
 	replace := func(keys, old, new string) {
 		field := regexp.MustCompile(`(\b(?:` + keys + `)["']?:[ \t]*["']?)` + regexp.QuoteMeta(old) + `(["',}\s]|$)`)
@@ -29,7 +30,7 @@ func (s *Setup) updateReferences(before *Setup, name string) (*Setup, error) {
 			continue
 		}
 
-		// Point the probe at the listener that has replaced its old listener.
+		// The probe's old target URL is gone from the setting. Point the probe at the URL that has replaced it.
 		if was >= 0 && len(listeners) > 0 {
 			to, _ := url.Parse(listeners[min(was, len(listeners)-1)])
 			to = cmp.Or(to, &probe)
@@ -39,7 +40,8 @@ func (s *Setup) updateReferences(before *Setup, name string) (*Setup, error) {
 			}
 		}
 
-		// This check also refuses a switch to TLS, because kubelet has no client certificate for its probes.
+		// Refuse the change if the probe still reaches no listener. This includes a listener that was switched to TLS,
+		// because kubelet has no client certificate for its probes.
 		if !s.servesProbe(s.probes[i]) {
 			return nil, fail.WithHint(fail.Unsafef("%s: kubelet probes etcd at %s, which would no longer answer", s.Path, &probe),
 				"keep that URL in --%s", name)

@@ -34,7 +34,8 @@ func (r Renaming) Path(file string) string {
 			continue
 		}
 
-		// Do not rename a path twice if the new name contains the old name, as cp1-new contains cp1.
+		// The new name may contain the old name, as cp1-new contains cp1. In that case, keep a path that already has the
+		// new name, so that it is not renamed twice.
 		if from.MatchString(to) && wordInPath(to).MatchString(file) {
 			return file
 		}

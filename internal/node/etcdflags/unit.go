@@ -38,7 +38,8 @@ func (s *Setup) readService() service {
 	unit, loadErr := systemdunit.Host{FS: s.host, Name: name, Changed: s.texts}.Load(s.Path)
 	s.Unit = unit
 	commands, commandsErr := unit.Commands()
-	vars, _ := unit.Variables() // vars.Doubt reports the error for every variable
+	// The error can be ignored here. After an error, vars.Doubt reports it for each variable that is looked up.
+	vars, _ := unit.Variables()
 
 	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
 	for _, f := range slices.Concat(unit.Files, vars.Files) {

@@ -25,8 +25,8 @@ type Search struct {
 	size  int64 // total size of the found files, in bytes
 	seen  map[string]bool
 
-	// users restricts the files that non-root users can add. It is nil for a search of pods, which is limited to their
-	// mounts instead.
+	// users keeps non-root users from adding arbitrary files to the search. It is nil in a search for the files of static
+	// pods, because that search is already limited to the pods' mounts.
 	users *userPolicy
 }
 

@@ -19,8 +19,9 @@ var OfSystem = []string{
 
 // OfInstaller returns the files that an installer and its kube-apiserver need on a new host.
 //
-// An unreadable file that the settings refer to is listed in omitted. It is not an error, because an error would leave
-// the backup without the token and the CAs. If the omitted file holds a required key, a rehearsal reports the problem.
+// If the settings refer to an unreadable file, OfInstaller lists that file in omitted instead of failing. A failure would
+// keep all other files out of the backup, including the installer's token and the CAs. If an omitted file holds a
+// required key, a rehearsal reports the problem.
 func OfInstaller(root string, i *installer.Installer) (files, omitted []string) {
 	return ofInstaller(root, i, &userPolicy{ownerOf: ownerOf})
 }

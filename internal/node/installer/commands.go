@@ -96,8 +96,8 @@ func (c Commands) Upgrade() string {
 	return Upgrade
 }
 
-// NeverCompacted returns a newline and the hint [NeverCompacted]. It returns "" if an installer runs etcd, because the
-// hint does not apply to Kubernetes clusters.
+// NeverCompacted returns a newline and the hint [NeverCompacted]. It returns "" if an installer runs etcd. Such an etcd
+// belongs to a Kubernetes cluster, and the hint applies only to clusters without Kubernetes.
 func (c Commands) NeverCompacted() string {
 	if c.IsManaged() {
 		return ""
@@ -115,8 +115,8 @@ func (c Commands) StillFull() string {
 		"or stop what writes them, delete them, and compact again: etcdctl del --prefix PREFIX"
 }
 
-// Remedy returns the remedy for a finding code of package membership. usual is the default remedy. Remedy replaces or
-// extends it if membership changes must go through the installer.
+// Remedy returns the advice for a finding of package membership, identified by its code. The parameter usual is the
+// default advice. If an installer manages the members, Remedy may replace or extend that advice.
 func (c Commands) Remedy(code, usual string) string {
 	i := c.manager
 	if i == nil {

@@ -18,8 +18,8 @@ type Installer struct {
 	// RunsEtcd is true if the installer starts etcd and manages the members. etcdha does not change such an etcd or its members.
 	RunsEtcd bool
 
-	// NeedsBump is true if a snapshot's revision must be bumped with "snapshot get --kubernetes" before the installer
-	// restores the snapshot.
+	// NeedsBump is true if the user must raise a snapshot's revision before the installer restores the snapshot. The
+	// higher revision makes Kubernetes discard its caches. "etcdha snapshot get --kubernetes" raises the revision.
 	NeedsBump bool
 
 	// Mark is a path that exists only on hosts with this installer.
@@ -40,15 +40,15 @@ type Installer struct {
 	// Keep lists the files that a backup must contain for a restore on new hosts.
 	Keep []string
 
-	// CAKey is the entry of Keep that holds the key of etcd's CA. It is set only for an installer where the hosts that
-	// etcdha adds do not receive this key.
+	// CAKey is the path of the private key of etcd's CA, and is also listed in Keep. CAKey is set only if some hosts may
+	// lack the key: with such an installer, etcdha does not copy the key to the hosts that it adds.
 	CAKey string
 
 	// KeepIfPresent lists optional files that the installer reads even though no setting refers to them.
 	KeepIfPresent []string
 
-	// Unshared lists name prefixes of the settings whose files are not backed up. Such files are output, are specific
-	// to one host, or belong to pods.
+	// Unshared lists name prefixes of installer settings. A file that such a setting refers to is not backed up, because
+	// the installer only writes it, or because it belongs to one host or to pods.
 	Unshared []string
 
 	Reissued string // glob pattern for the files that the installer replaces at each run

@@ -19,11 +19,12 @@ type Recovery struct {
 	// must replace them.
 	Generated []string
 
-	// PeerAddress lists the alternative names of the setting that provides the member's address during a restore.
+	// PeerAddress lists the names of one installer setting, such as "node-ip" and its short form "i". During a restore,
+	// the installer takes the member's address from that setting.
 	PeerAddress []string
 
-	// Own lists further settings whose value must be an address of this host. Advertised lists address settings whose
-	// value often is not an address of this host, because of NAT.
+	// Own and Advertised list the installer's other address settings. A setting in Own must hold an address of this host.
+	// A setting in Advertised often holds a different address, because of NAT.
 	Own, Advertised []string
 
 	// Join and OfNode list top-level keys of the installer's configuration. The keys in Join select the server to join.
@@ -74,7 +75,8 @@ func k0sRecovery(root string) *Recovery {
 		StartRestored: start,
 		RestoreNote:   "If k0s has a configuration file, use this host's addresses in that file, and the same externalAddress as before.",
 
-		// Rejoin also moves pki aside, because older k0s versions do not join if they find a CA.
+		// Rejoin renames the pki directory as well as the etcd directory, because older k0s versions do not join a
+		// cluster if they find a CA.
 		Rejoin: []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start},
 		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, and save the output in the --token-file " +
 			"of this host's unit.** The unit of the cluster's first controller has no --token-file: on that host, add the flag, " +
@@ -93,8 +95,8 @@ func (i *Installer) ResetArgs(snapshot string) []string {
 		args = slices.Clone(i.Server.Args[at:])
 	}
 
-	// set overrides a flag by repeating it. It uses the spelling that is already in use, because the short and the long
-	// name cannot be mixed.
+	// set returns an argument that overrides an earlier occurrence of a flag. It uses the short name if the existing
+	// settings do, because the installer does not accept both names of one flag together.
 	set := func(long, short, value string) string {
 		if len(i.Server.Values(short)) > 0 {
 			return "-" + short + "=" + value

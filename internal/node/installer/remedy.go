@@ -18,7 +18,8 @@ const (
 	Stop    = "etcdha host stop etcd"
 )
 
-// These commands act on all members, one at a time. Upgrade is appended to a remedy that recommends an etcd version.
+// These commands act on all members, one at a time. Upgrade starts with a newline, because callers append it to advice
+// that recommends another etcd version.
 const (
 	Restart = "etcdha member restart --ssh"
 	Renew   = Restart + " --renew-certificates"

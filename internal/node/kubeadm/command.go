@@ -32,8 +32,8 @@ func Version(ctx context.Context) (string, error) {
 }
 
 // Registration returns the nodeRegistration section of a kubeadm configuration. socket is a path from [cri.Choose], or
-// "". The preflight check for an empty dataDir is disabled, because the directory may hold etcd's data or data that was
-// moved aside.
+// "". The section disables kubeadm's preflight check that dataDir is empty. That directory may hold etcd's current data,
+// or old data that was renamed to keep it.
 func Registration(name, socket, dataDir string, ignoredChecks ...string) map[string]any {
 	ignored := append([]string{"DirAvailable-" + strings.ReplaceAll(dataDir, "/", "-")}, ignoredChecks...)
 	r := map[string]any{"name": name, "ignorePreflightErrors": ignored}
@@ -62,8 +62,8 @@ func CreateToken(kubeconfig string) []string {
 	return []string{program, "token", "create", "--kubeconfig=" + kubeconfig, "--ttl=1h", "--print-join-command"}
 }
 
-// Reset returns the "kubeadm reset" command for a host. The command skips the phase remove-etcd-member. Besides removing
-// the member, that phase would delete data that was moved aside.
+// Reset returns the "kubeadm reset" command for a host. The command skips the phase remove-etcd-member. That phase would
+// not only remove the member, but also delete old etcd data that was renamed to keep it.
 func Reset(root fs.FS) []string {
 	command := []string{program, "reset", "--force", "--skip-phases=remove-etcd-member"}
 	if socket := cri.Socket(root); socket != "" {
@@ -72,8 +72,9 @@ func Reset(root fs.FS) []string {
 	return command
 }
 
-// RenewAll returns the command that renews all certificates in dir. An empty dir selects the default directory. Any
-// other directory must be given, because kubeadm cannot look it up while the API is down.
+// RenewAll returns the command that renews all certificates in dir. An empty dir selects kubeadm's default directory. If
+// the cluster uses a custom directory, the caller must pass it: kubeadm cannot look up that directory while the
+// Kubernetes API is down.
 func RenewAll(dir string) []string {
 	if dir == "" {
 		return []string{program, "certs", "renew", "all"}

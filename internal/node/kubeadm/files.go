@@ -48,8 +48,8 @@ const Patches = dir + "/patches"
 // kubeadm's documentation. All other certificates can be generated from them.
 var sharedFiles = []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
 
-// webhookFlags are the flags that name the kubeconfigs of webhooks. A missing kubeconfig is not an error, because
-// etcdha may run in a pod that does not mount its directory.
+// webhookFlags are the kube-apiserver flags that name the kubeconfigs of webhooks. A missing kubeconfig is not an error,
+// because etcdha may run in a pod where the kubeconfig's directory is not mounted.
 var webhookFlags = []string{"authentication-token-webhook-config-file", "authorization-webhook-config-file", "audit-webhook-config-file"}
 
 // Files returns the files that are needed to restore a kubeadm control plane from an etcd backup: the CAs, the service

@@ -53,7 +53,8 @@ func FindJoinFiles(root string) (JoinFiles, error) {
 		}
 
 		s.addPod(p)
-		named = append(named, flagValues(p)...) // the search alone would miss large files, binary files and files in /run
+		// Also take the paths directly from the flags, because addPod skips large files, binary files and files in /run.
+		named = append(named, flagValues(p)...)
 		mounted = append(mounted, p.HostPaths...)
 		identities = append(identities, namedIn(p, identityFlags)...)
 		skipped = append(skipped, p.Path)
@@ -82,7 +83,8 @@ func FindJoinFiles(root string) (JoinFiles, error) {
 	return files, nil
 }
 
-// madeByJoin returns the files that kubeadm join writes. With an external CA, the operator provides them for each host.
+// madeByJoin returns the files that kubeadm join writes. If the cluster has an external CA, the administrator provides
+// these files for each host instead.
 func madeByJoin(host fs.FS) []string {
 	files := Kubeconfigs()
 	for _, name := range Certificates(host) {

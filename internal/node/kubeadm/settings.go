@@ -50,9 +50,9 @@ func Certificates(host fs.FS) (files []string) {
 	return files
 }
 
-// CertificatesDir returns kubeadm's certificatesDir on a host. It infers the directory from kube-apiserver's manifest,
-// or else from kubelet's configuration. The location of sa.key is the last resort, because a rotated key may be stored
-// elsewhere.
+// CertificatesDir returns kubeadm's certificatesDir on a host. It infers the directory from the certificate paths in
+// kube-apiserver's manifest, or else in kubelet's configuration. Only if both fail does it use the directory of sa.key.
+// That directory is less reliable, because sa.key may be stored elsewhere after a key rotation.
 func CertificatesDir(host fs.FS) string {
 	const client = "apiserver-kubelet-client.crt"
 	dirOf := make(map[string]string)

@@ -39,7 +39,8 @@ func (t table) isMounted(dir string) bool {
 		return true
 	}
 
-	// The options distinguish the subvolumes of btrfs, which share a device.
+	// Compare the mount options too. Different btrfs subvolumes have the same device number, and only their options
+	// differ.
 	sameVolume := top.Major == below.Major && top.Minor == below.Minor && top.VFSOptions == below.VFSOptions
 	sameDirectory := top.Root == filepath.Join(below.Root, strings.TrimPrefix(dir, below.Mountpoint))
 	return !sameVolume || !sameDirectory

@@ -34,7 +34,8 @@ func unitFile(dir string) string {
 
 	file := mount.Files[0].Path
 	isUnused := slices.Contains(vendorDirs, filepath.Dir(file)) && !isEnabled(name)
-	isFromFstab := mount.Setting("SourcePath") == fstab // a generated unit remains after its fstab entry is removed
+	// Ignore a unit that systemd generated from fstab. Such a unit can remain after its fstab entry is removed.
+	isFromFstab := mount.Setting("SourcePath") == fstab
 	if isUnused || isFromFstab || isOntoItself(mount.Setting("What"), dir) {
 		return ""
 	}

@@ -111,7 +111,8 @@ func (c Command) Expand(variable func(name string) string) []string {
 	return all
 }
 
-// braced matches ${VAR} and an escaped dollar sign. Without a closing brace, the rest of the word stays unchanged.
+// braced matches ${VAR} and the escaped dollar sign $$. It also matches a "${" without a closing brace up to the end of
+// the word, so that this text is left unchanged.
 var braced = regexp.MustCompile(`\$\$|\$\{[^}:]*(\}|$)`)
 
 // expandBraces replaces ${VAR} and $$ in a word. systemd supports neither "${VAR:-x}" nor "$VAR"
