@@ -107,8 +107,8 @@ func (f *Failure) Error() string { return f.Message }
 // errorKinds maps the exit codes of etcdha to kinds of error. See docs/command-line.md.
 var errorKinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: fail.ErrUnavailable}
 
-// IsUsage reports whether the command exited with a usage error. [Failure.Err] does not return a usage error, because the
-// command's input usually comes from etcdha and not from the user.
+// IsUsage reports whether the command exited with a usage error. [Failure.Err] turns such a failure into an ordinary
+// error, because the user is usually not at fault: etcdha itself has built the command's input.
 func (f *Failure) IsUsage() bool { return f.Code == 2 }
 
 // Err returns the failure with its kind and hint, or nil if f is nil.

@@ -27,8 +27,8 @@ type Holder struct {
 	Login    int    // the number of the connection in its [Session]
 }
 
-// String describes the holder for use in messages. The lock file names no holder for a moment after the lock is taken,
-// and again just before it is released. h is zero in that case.
+// String describes the holder for use in messages. h may be the zero value, because the lock file is empty for a moment
+// after the lock is taken, and again just before the lock is released.
 func (h Holder) String() string {
 	if h.Since.IsZero() {
 		return "an etcdha that is just starting or ending"
@@ -117,6 +117,6 @@ func IsLocked(now time.Time) bool {
 // time.
 func (s *server) refreshLock() {
 	for timer.Sleep(s.ctx, time.Second) == nil {
-		_ = unix.Utimes(s.lockFile, nil) // a failure only affects a hint to the user
+		_ = unix.Utimes(s.lockFile, nil) // ignore the error: the time is only used for a hint to the user
 	}
 }

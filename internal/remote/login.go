@@ -39,7 +39,8 @@ func (d Destination) arguments() (args []string) {
 // tcsh.
 func (d Destination) command(script string) *exec.Cmd {
 	if d.Host == "" {
-		// The shell stays attached to the terminal, because sudo remembers a password for each terminal.
+		// The destination is this host. Keep the shell attached to the user's terminal, because sudo remembers an entered
+		// password only for that terminal.
 		return exec.Command("/bin/sh", "-c", `trap "" HUP; `+script)
 	}
 
@@ -59,8 +60,8 @@ type Program struct {
 	Version  string // the output of "etcdha version"
 }
 
-// A login ends with a line that consists of statusPrefix and a status. The host's shell may print anything before that
-// line.
+// The script that runs at login finishes by printing a line that consists of statusPrefix and one of these statuses. The
+// host's shell may print anything before that line.
 const (
 	statusPrefix  = "etcdha-login: "
 	statusReady   = "ready"
@@ -75,8 +76,9 @@ const scriptPrelude = `report() { echo; echo "` + statusPrefix + `$*"; exit; }; 
 	`s=; [ "$(id -u)" = 0 ] || s="sudo -n"; $s true || report ` + statusNoSudo + `; `
 
 const (
-	// copyDirs are the directories to try, in order, for a copy of the program. In each of them, no other user can replace
-	// a subdirectory that belongs to root. The last two are in memory, for a host whose disk is full.
+	// copyDirs are the directories into which the program may be copied on a remote host, in order of preference. The copy
+	// goes into a subdirectory that root owns, and in these directories no other user can replace such a subdirectory. The
+	// last two directories are in memory, so they work even if the host's disk is full.
 	copyDirs = "/var/lib /usr/local/lib /opt /root /run /dev/shm"
 
 	copyPrefix = "etcdha-recover."
@@ -237,7 +239,8 @@ const closeTimeout = 3 * killDelay
 func start(cmd *exec.Cmd) (p *process, err error) {
 	p = &process{cmd: cmd}
 	cmd.Stderr = &p.stderr
-	cmd.WaitDelay = closeTimeout // ssh to a jump host can keep stderr open
+	// Limit how long cmd.Wait waits for stderr to close. A second ssh process, for a jump host, can keep stderr open.
+	cmd.WaitDelay = closeTimeout
 
 	p.stdin, err = cmd.StdinPipe()
 	if err != nil {

@@ -94,8 +94,9 @@ func (s *Session) Ways(t Target) (ways []Destination) {
 	return ways
 }
 
-// Reach logs in to a host and locks it. It tries the destination that the user has typed, then the address, and then the
-// name, for which ssh may have settings. Two names of one machine give the same Machine.
+// Reach logs in to a host and locks it. It tries the ssh destination that the user has typed, then the host's address, and
+// then the host's name, which may have an entry in the ssh configuration. If two targets lead to the same host, Reach
+// returns the same Machine for both.
 //
 // If all destinations fail, Reach returns the first error. If another command holds the lock, the error wraps a
 // [*LockedError].
@@ -109,7 +110,8 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 			}
 		}
 
-		// The name may resolve to a different machine, so a lock found there does not prove that the target is locked.
+		// The target's name may resolve to a different machine than its address. If the machine reached by name is locked,
+		// the target itself may therefore still be free.
 		mayBeOther := first != nil && dest.Host == t.Name && t.Name != t.Address
 		switch {
 		case err == nil:
@@ -152,8 +154,8 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 		s.release(m)
 	}
 
-	// If this session holds the lock, use the connection that took it. That may be an earlier connection, which reached
-	// the same host under another name.
+	// If this session holds the host's lock, use the connection that took the lock. That connection need not be the new
+	// one: the session may have reached the same host earlier under another name.
 	locked := s.acquire(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login })
 	if locked != nil || err != nil {
 		return locked, err
@@ -211,8 +213,9 @@ func (s *Session) release(m *Machine) {
 	}
 }
 
-// Approved makes the command keep running if the user's terminal disconnects, because a half-finished change is worse than
-// a complete change. Reach all hosts first, because the user's ssh agent may end with the terminal session.
+// Approved is called once the user has approved a change. From then on, this process keeps running if the user's terminal
+// disconnects, because a half-finished change is worse than a complete change. Log in to all hosts before calling
+// Approved, because the user's ssh agent may end with the terminal session.
 func (*Session) Approved() { signal.Ignore(unix.SIGHUP, unix.SIGPIPE) }
 
 // Close ends all logins, which releases the locks.

@@ -12,9 +12,9 @@ import (
 // settingsVariable is the environment variable that holds the path of a JSON file with the request's [Settings].
 const settingsVariable = "ETCDHA_SENT_SETTINGS"
 
-// Settings are the settings of the command that the user has typed. The etcdha commands in a request use them instead of
-// the configuration on their host. Keys and certificates are sent as contents, because their files may exist only on the
-// user's host.
+// Settings holds the configuration of the etcdha command that the user has typed. It is sent with a [Request], and the
+// etcdha commands on the remote host use it instead of that host's configuration. It contains the keys and certificates
+// themselves, not their paths, because the files may exist only on the user's host.
 type Settings struct {
 	Backups Backups
 	Login   *Login // if nil, the commands use their host's etcd credentials
@@ -23,7 +23,7 @@ type Settings struct {
 // Backups has the stores and the keys of a cluster.
 type Backups struct {
 	Cluster    string  // NAME or NAME/LINEAGE; may be "" if the stores have only one cluster
-	Stores     []Store // among equal copies, the first store wins
+	Stores     []Store // if several stores hold the same backup, the first store is used
 	Identities [][]byte
 	VerifyKeys [][]byte
 	Recipients []byte // one recipient per line
@@ -31,7 +31,8 @@ type Backups struct {
 	CacheDir   string // a directory on the remote host for fetched snapshots, or ""
 }
 
-// A Store is a store with its credentials. If it has no credentials, the credentials in the [Environment] are used.
+// A Store is the location of backups, with the credentials to access it. If it has no credentials, the credentials in the
+// [Environment] are used.
 type Store struct {
 	URL         string
 	IsDirectory bool

@@ -111,7 +111,8 @@ func Quote(s string) string {
 	if s != "" && strings.Trim(s, safeCharacters) == "" {
 		return s
 	}
-	if Line(s) != s { // bash, zsh and ksh support these escapes
+	// Write unprintable characters as escapes inside $'...', which bash, zsh and ksh support.
+	if Line(s) != s {
 		return "$'" + Line(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(s)) + "'"
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

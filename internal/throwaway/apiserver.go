@@ -43,8 +43,8 @@ var apiserverFlags = []string{
 	"--authorization-mode=RBAC",
 	"--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
 	"--service-account-issuer=https://kubernetes.default.svc",
-	"--runtime-config=api/all=true", // the cluster may have enabled APIs that are off by default
-	"--etcd-compaction-interval=0",  // the revision of the snapshot stays readable
+	"--runtime-config=api/all=true", // the snapshot may come from a cluster with non-default APIs
+	"--etcd-compaction-interval=0",  // no compaction, so that the snapshot's revision stays readable
 	"--watch-cache=false",           // the cache would hold all objects in memory
 }
 
@@ -100,7 +100,7 @@ func (c *Cluster) apiserverFlags(dir string, port int) []string {
 		"--tls-cert-file=" + cert,
 		"--tls-private-key-file=" + key,
 		"--client-ca-file=" + c.config.CACert,
-		"--service-account-key-file=" + cert, // supplies the public key
+		"--service-account-key-file=" + cert, // only the certificate's public key is used
 		"--service-account-signing-key-file=" + key,
 		"--egress-selector-config-file=" + filepath.Join(dir, egressConfig),
 		"--etcd-servers=" + strings.Join(c.config.Endpoints, ","),
@@ -183,7 +183,8 @@ func (a *APIServer) wait(ctx context.Context, path string) error {
 			return nil
 		}
 		if a.process.exited() {
-			// kube-apiserver does not validate the data at startup, so the cause is its binary, its flags or their files.
+			// kube-apiserver does not validate etcd's data at startup, so the data cannot have caused the exit. The cause
+			// must be on this host: the binary, the flags, or the files that the flags name.
 			return &hostError{fmt.Errorf("it has exited: %s", lastLine(a.LogFile))}
 		}
 

@@ -62,8 +62,8 @@ func Sweep(parent string) (removed []string) {
 func isAbandoned(dir string) bool {
 	l, err := lock(dir, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		// The lock file is missing. If the directory is empty, its process is still creating it. Otherwise, its removal
-		// was interrupted.
+		// The lock file is missing. An empty directory is still being set up by its process. A directory with other files
+		// is left over from an interrupted removal.
 		left, _ := os.ReadDir(dir)
 		return len(left) > 0
 	}

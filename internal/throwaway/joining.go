@@ -43,7 +43,7 @@ func (m *Server) Pause() error { return m.signal(unix.SIGSTOP) }
 // Resume continues a paused member. It returns an error if the member is not running.
 func (m *Server) Resume() error { return m.signal(unix.SIGCONT) }
 
-// signal sends s to the member's process group, which includes its supervisor.
+// signal sends s to the member's process group. The group contains etcd and any wrapper process that supervises it.
 func (m *Server) signal(s unix.Signal) error {
 	if m.process.exited() {
 		return os.ErrProcessDone

@@ -39,8 +39,8 @@ type Options struct {
 	ValidFor time.Duration // the lifetime of the certificates; 0 means one week
 
 	// PeerProxy, if set, returns the URL of the HTTP proxy through which the named member reaches its peers. The peer URLs
-	// then use the unreachable host [PeerAddress]. The proxy either connects to the same port on loopback, or refuses the
-	// connection.
+	// then contain the dummy host [PeerAddress], which cannot be reached directly. The proxy must either forward a
+	// connection to the requested port on loopback, or refuse the connection.
 	PeerProxy func(member string) string
 }
 
@@ -110,7 +110,7 @@ func (c *Cluster) prepare() error {
 		Key:            filepath.Join(c.Dir, clientKey),
 		DialTimeout:    5 * time.Second,
 		CommandTimeout: 10 * time.Second,
-		MaxReply:       math.MaxInt32, // whole pages of values are compared
+		MaxReply:       math.MaxInt32, // callers read large key ranges in order to compare the values
 	}
 	for _, m := range c.Members {
 		c.config.Endpoints = append(c.config.Endpoints, m.ClientURL)

@@ -35,7 +35,7 @@ func Start(cmd *exec.Cmd) (ended <-chan struct{}, err error) {
 
 	done := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // the child's log shows why it exited
+		_ = cmd.Wait() // ignore the error: the child's log shows why the child exited
 		close(done)
 	}()
 	return done, nil

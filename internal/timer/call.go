@@ -32,9 +32,9 @@ func Start[T any](do func() (T, error)) *Call[T] {
 	return c
 }
 
-// Wait returns the result of the call. It returns [ErrAbandoned] if the given timeout channel fires first, or if the
-// context has ended and the grace period has passed. The channel may be nil. Several callers may wait for the same call
-// independently.
+// Wait returns the result of the call. It returns [ErrAbandoned] if the timeout channel, named late, fires first. That
+// channel may be nil. If ctx ends, Wait gives the call the grace period to finish, and then also returns ErrAbandoned.
+// Several callers may wait for the same call independently.
 func (c *Call[T]) Wait(ctx context.Context, grace time.Duration, late <-chan time.Time) (T, error) {
 	select {
 	case <-c.done:

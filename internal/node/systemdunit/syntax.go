@@ -92,7 +92,8 @@ func specifiersOf(unit string) map[string]string {
 
 	known := map[string]string{"%%": "%", "%n": unit, "%N": full, "%p": prefix, "%i": instance, "%j": last}
 	for letter, value := range map[string]string{"%P": prefix, "%I": instance, "%J": last} {
-		if !strings.ContainsAny(value, `\-`) { // systemd would unescape backslashes and dashes
+		// For these specifiers, systemd unescapes backslashes and dashes. This function does not, so it omits such values.
+		if !strings.ContainsAny(value, `\-`) {
 			known[letter] = value
 		}
 	}
