@@ -157,7 +157,8 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	return f
 }
 
-// dataCommand returns the next command to run when members may have different data. It returns "" if members have to be repaired.
+// dataCommand returns the next command to run when members may have different data. It returns "" if the data was compared
+// and the voters did not all agree, because members then have to be repaired first.
 func (o *Observation) dataCommand() string {
 	switch {
 	case o.allAgree():
@@ -197,8 +198,9 @@ func (o *Observation) dataRemedy() string {
 
 // removeCommands returns the commands that remove the members.
 //
-// The commands change only the etcd membership, not the nodes. A CORRUPT alarm hides the cluster's layout, and blocks
-// the Kubernetes API that a node change needs. The same applies to replaceCommands.
+// Both removeCommands and replaceCommands suggest commands that change only the etcd membership, and leave the Kubernetes
+// nodes alone. During a CORRUPT alarm, etcdha cannot find out whether the members run on control-plane nodes. The alarm
+// also blocks the Kubernetes API, which is needed to add or remove a node.
 func removeCommands(members []*Member) []string {
 	var steps []string
 	for _, m := range members {
@@ -207,9 +209,11 @@ func removeCommands(members []*Member) []string {
 	return steps
 }
 
-// replaceCommands returns the commands that remove all given voters but the last, and then replace the last voter. No
-// member can be added while another of these voters remains. If the cluster keeps a learner, no member can be added at
-// all, so all given voters are removed.
+// replaceCommands returns the commands that remove the given voters and add one new member. All voters but the last are
+// removed first, because no member can be added while one of them remains. The last voter is then replaced.
+//
+// If the cluster has a learner that is not corrupt, that learner stays and prevents adding any member. The commands then
+// only remove the voters.
 func (o *Observation) replaceCommands(voters []*Member) []string {
 	if len(voters) == 0 || o.has(func(m *Member) bool { return m.Learner && !o.isCorrupt(m) }) {
 		return removeCommands(voters)
@@ -217,7 +221,8 @@ func (o *Observation) replaceCommands(voters []*Member) []string {
 
 	last := voters[len(voters)-1]
 	step := advice.ByHand.Replace(last.Label())
-	// A running voter must be stopped first. Without an alarm, it could become the leader and send its data to the new member.
+	// If the corrupt voter is running, the user must stop it first. Once no alarm is active, it could become the leader
+	// and send its corrupt data to the new member.
 	if last.Status != nil {
 		step = fmt.Sprintf("stop %s, then: %s", last.Label(), step)
 	}
@@ -227,8 +232,9 @@ func (o *Observation) replaceCommands(voters []*Member) []string {
 
 const compareAgain = "etcdha member status --hash"
 
-// unknownRemedy returns the remedy for voters that could not be compared with the majority. These voters must be dealt
-// with first, because the cluster needs them while the corrupt voters are removed or replaced.
+// unknownRemedy returns the remedy for voters whose data could not be compared with the majority's data. The user must
+// deal with these uncompared voters before removing or replacing the corrupt voters, because the cluster depends on them
+// during that change.
 func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
 	renewed := strings.Join(append(removeCommands(wrong), o.replaceCommands(unknown)...), "; ")
 	if stopped := unresponsive(unknown); len(stopped) > 0 {

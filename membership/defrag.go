@@ -189,7 +189,8 @@ func (s *Status) FreesLittle(share float64) bool {
 	return share > 0 && (free < minFree || float64(free) < share*float64(s.DBSize))
 }
 
-// defragMember defragments m. If m is the leader and can hand over, it only moves the leadership, and a later call defragments m.
+// defragMember defragments m. If m is the leader and another voter is healthy, defragMember only moves the leadership to
+// that voter, and a later call defragments m.
 func (d *defrag) defragMember(ctx context.Context, o *Observation, m *Member) error {
 	if m.ID == o.Leader {
 		if next := o.healthiest(anyMember); next != nil {

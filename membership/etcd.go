@@ -67,8 +67,9 @@ func (c *EtcdClient) Close() {
 // neither keep nor close it.
 func (c *EtcdClient) Conn(endpoint string) (*grpc.ClientConn, error) { return c.conn(endpoint) }
 
-// ConnWithin is [EtcdClient.Conn] with a time limit: it returns an error when ctx ends. With a password, connecting
-// includes a login. A connection that is completed later is kept for the next request.
+// ConnWithin is [EtcdClient.Conn] with a time limit: it returns an error when ctx ends. Connecting can take time, because
+// it includes a login if a password is configured. If the connection succeeds after ctx has ended, it is kept for the next
+// request.
 func (c *EtcdClient) ConnWithin(ctx context.Context, endpoint string) (*grpc.ClientConn, error) {
 	if conn := c.cached(endpoint); conn != nil {
 		return conn, nil
@@ -174,8 +175,9 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 	var server peer.Peer
 	r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Peer(&server))
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrInvalidAuthToken) || err == nil && !r.IsLearner {
-		// Stop using another member's auth token. A learner forgets the token when it restarts, and a voter accepts its
-		// own logins.
+		// The connection may use an auth token obtained from another member, because a learner accepts no logins. Drop
+		// that token if the member rejects it, as a learner does after a restart. Also drop it if the member is a voter,
+		// which accepts logins itself.
 		c.dropToken(endpoint)
 	}
 	if err != nil {

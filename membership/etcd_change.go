@@ -106,7 +106,8 @@ var refusals = []struct{ server, ours error }{
 }
 
 // explain turns the error of a failed request into a short error for the user. If etcd refused the request, the result
-// wraps the matching sentinel error. If permission was denied, the role argument becomes the hint.
+// wraps the matching sentinel error. If permission was denied, the error gets the text in the role argument as a hint for
+// the user.
 func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, role string) error {
 	if err == nil {
 		return nil

@@ -44,7 +44,8 @@ func (c *EtcdClient) cachedHTTPInfo(ctx context.Context, endpoint string, status
 	info = c.fetchHTTPInfo(ctx, endpoint, "/debug/vars")
 	info.version = status.Version
 
-	// etcd 3.5 reports its quota only in the metrics. A non-nil clockAhead shows that the endpoint serves HTTP.
+	// etcd 3.5 reports its quota only in /metrics. Ask only if the endpoint serves HTTP, which is the case if the previous
+	// request has set clockAhead.
 	if status.DbSizeQuota == 0 && info.clockAhead != nil {
 		info.quota = c.fetchHTTPInfo(ctx, endpoint, "/metrics").quota
 	}

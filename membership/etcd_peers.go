@@ -43,8 +43,9 @@ func (c *EtcdClient) Silence(ctx context.Context, endpoint string, err error) er
 	return c.config.Silence(ctx, endpoint, err)
 }
 
-// probePeer tests a peer URL with a new connection. It presents the client certificate and sends a request, so that
-// etcd logs nothing if clients and peers share a CA.
+// probePeer tests a peer URL with a new connection. etcd logs connections that it rejects or that send no request. To
+// avoid such log entries, probePeer presents the client certificate and sends a request. etcd accepts that certificate if
+// clients and peers share a CA.
 func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort) {
 	u, err := url.Parse(peerURL)
 	if err != nil {
@@ -58,7 +59,8 @@ func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort)
 
 	var presented *x509.Certificate
 	if u.Scheme == "https" {
-		own, _ := c.config.TLS() // the status request reports TLS configuration errors
+		// Ignore an invalid TLS configuration here. The request for the member's status reports that error.
+		own, _ := c.config.TLS()
 		security := cmp.Or(own, new(tls.Config))
 		security.ServerName = u.Hostname()
 		security.InsecureSkipVerify = true // the request holds no secret, and the probe must see invalid certificates too

@@ -49,8 +49,8 @@ type Executor struct {
 	// upgrade to 3.6. Without a promotion, a lost voter cannot be replaced.
 	PromotesOnOldEtcd bool
 
-	// StartsOwnMember skips taking the lock when OnStep only has to start a member that was already added. The current
-	// lock holder may be waiting for that member to start.
+	// If StartsOwnMember is set, the executor does not take the lock when the next action is only to call OnStep to start
+	// a member that was already added. Another process may hold the lock while it waits for that very member to start.
 	StartsOwnMember bool
 
 	// Backup, if not nil, is called once, after the approval and before the first step. No lock is held during the
@@ -150,7 +150,7 @@ type run struct {
 	Executor
 	goal           Goal
 	last           *Observation
-	reported       []Step // remaining steps of the plan that the reporter has seen
+	reported       []Step // the remaining steps of the plan that was last shown to the user
 	changed        bool   // the latest plan differs from the reported plan
 	approved       map[quorum.ID]bool
 	notes          []string // notes on the goal, shown until the first step is done
@@ -159,19 +159,20 @@ type run struct {
 	attempt        attempt
 	refused        attempt                // the step that is currently refused, and since when
 	cluster        uint64                 // id of the cluster that was observed first, or 0
-	removed        map[quorum.ID][]string // see [ObserveOptions]
+	removed        map[quorum.ID][]string // endpoints of the members that this run has removed
 	comparison     *hashComparison        // result of the last hash comparison during a CORRUPT alarm
 	pendingRestart *pendingRestart        // nil unless a member must restart before the next step
 
-	announced  attempt // the step that was last announced in the lock's value
+	announced  attempt // the last step that this run wrote into the lock's value, for others to see
 	withdrawal withdrawal
 }
 
 // prepare checks the plan, asks for approval and takes the backup. It holds no lock, because the user may take a long
 // time to answer.
 //
-// If any step is unsafe, the whole plan is refused, because stopping at that step would leave the cluster half changed.
-// An alarm that prevents locking counts only against the first step, since the early steps may clear the alarm.
+// If any step is unsafe, the whole plan is refused, because stopping at that step would leave the cluster half changed. If
+// an etcd alarm prevents taking the lock, prepare checks only whether the first step can run without the lock. The alarm
+// may be gone before the later steps run, because the early steps may clear it.
 func (r *run) prepare(ctx context.Context, plan []Planned) error {
 	for i, p := range plan {
 		if i > 0 {
@@ -229,8 +230,8 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 	}
 
 	if r.changed && p.Destructive() {
-		// A member may fail to answer for a moment. So if the plan has changed, wait and
-		// confirm it before removing a member.
+		// The plan may have changed only because a member failed to answer for a moment. So before removing a member, wait
+		// and check that the next observation yields the same plan.
 		return plan, r.Sleep(ctx, retryInterval)
 	}
 
@@ -244,8 +245,9 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 	return plan, r.take(ctx, p)
 }
 
-// refusalPersists reports whether a step has been refused for at least settleTime. Right after another step, members
-// may not follow the new leader yet. ForceUnsafe only overrides a refusal that persists.
+// refusalPersists reports whether a step has been refused for at least settleTime. A refusal can be temporary: right after
+// the previous step, some members may not follow a new leader yet. ForceUnsafe therefore overrides only a refusal that
+// persists.
 func (r *run) refusalPersists(s Step) bool {
 	if r.refused.since.IsZero() {
 		r.refused = attempt{step: s, since: r.Now()}

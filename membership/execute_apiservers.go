@@ -15,8 +15,8 @@ import (
 
 // Apiservers represents the kube-apiservers that use the cluster. They must stop using a member before the member is removed.
 //
-// An implementation may also have the method Lost(members []quorum.ID). Lost is called before Withdraw with the
-// departing members that are down. The apiservers lose nothing by dropping these members.
+// An implementation may also have the method Lost(members []quorum.ID). That method is called before Withdraw. It receives
+// the members that are about to be removed and are already down, so that dropping them cannot harm an apiserver.
 type Apiservers interface {
 	// Withdraw asks all apiservers to stop using these members. It returns a [*StillUsed] until all apiservers have
 	// confirmed, and then nil. It returns [ErrAlarmed] if an alarm prevents the request. Withdraw is called repeatedly,
@@ -33,8 +33,8 @@ type StillUsed struct {
 	Members []string // names of the departing members
 	Hosts   []string // hosts of the apiservers that have not confirmed the withdrawal
 
-	// Type lists, in order, the commands that the operator must run if no agent rewires the apiservers. Each command
-	// ends with a shell comment that names its host.
+	// Type lists the commands that the operator must type, in order, to change the apiservers' server lists if no etcdha
+	// agent does so automatically. Each command ends with a shell comment that names the host to run it on.
 	Type []string
 }
 
@@ -42,8 +42,8 @@ func (e *StillUsed) Error() string {
 	return fmt.Sprintf("%s may still be used by kube-apiserver on %s", strings.Join(e.Members, ", "), strings.Join(e.Hosts, ", "))
 }
 
-// hint returns advice for when the apiservers do not confirm in time. Members are withdrawn only while etcdha runs, so
-// etcdha must be running while the operator rewires the apiservers.
+// hint returns advice for when the apiservers do not confirm in time. The operator must change the apiservers' server
+// lists while the etcdha command is waiting, because the members are marked for removal only while that command runs.
 func (e *StillUsed) hint() string {
 	if len(e.Type) == 0 {
 		return "on each of these hosts, run etcdha apiserver show to see which etcd servers are in use. " +
@@ -63,9 +63,9 @@ type withdrawal struct {
 	warning string               // warning for the next step, based on the current observation
 }
 
-// withdraw asks the kube-apiservers to stop using the departing members, and reports whether the plan's first step may
-// proceed. If it returns false, it has already waited, and the caller must observe the cluster again. A confirmation is
-// valid only for the current observation, because apiservers may change their server lists.
+// withdraw asks the kube-apiservers to stop using the members that the plan removes. It reports whether the plan's first
+// step may proceed. If it returns false, the caller must observe the cluster again, but need not sleep first. A true
+// result holds only until the next observation, because apiservers may change their server lists.
 func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
 	d := &r.withdrawal
 	d.warning = ""
@@ -75,7 +75,8 @@ func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
 		return true, nil
 	}
 
-	// Sort by name, because the order of removals in the plan depends on which member is the leader.
+	// Sort by name to get a stable order. The order of removals in the plan changes when another member becomes the
+	// leader.
 	slices.SortFunc(members, func(a, b Listed) int { return strings.Compare(a.Label(), b.Label()) })
 	if !slices.EqualFunc(d.members, members, func(a, b Listed) bool { return a.ID == b.ID }) {
 		d.members = members
@@ -85,7 +86,8 @@ func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
 	}
 
 	for _, m := range members {
-		d.marked[m.ID] = m // mark first, because the response to Withdraw may get lost
+		// Remember the member before calling Withdraw, which may take effect even if its response is lost.
+		d.marked[m.ID] = m
 	}
 	if a, ok := r.Apiservers.(interface{ Lost(members []quorum.ID) }); ok {
 		a.Lost(r.last.downMembers(members))
@@ -96,7 +98,9 @@ func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
 	switch used, is := errors.AsType[*StillUsed](err); {
 	case err == nil:
 		d.failures = 0
-		return r.Now().Sub(asked) < settleTime, nil // after a slow call, the observation may be stale
+		// If Withdraw was slow, the last observation may be stale. Return false in that case, so that the caller observes
+		// again.
+		return r.Now().Sub(asked) < settleTime, nil
 	case errors.Is(err, ErrAlarmed), is && len(r.last.Alarms) > 0:
 		return r.skipWithdrawal(removal)
 	case is:
@@ -136,9 +140,9 @@ func (o *Observation) NeedsWithdrawal(id quorum.ID, plan []Planned) bool {
 	return o.Health(m) != Down || !slices.ContainsFunc(plan, reusesAddress)
 }
 
-// membersToWithdraw returns the first removal step, and the members to withdraw before the plan's first step. It
-// returns no members unless the plan starts with a removal, or with a leader move followed by a removal. Consecutive
-// removals are withdrawn together, so that the apiservers restart only once.
+// membersToWithdraw returns the plan's first removal step, and the members that the apiservers must stop using before the
+// plan starts. It returns members only if the plan starts with a removal, or with a leader move followed by a removal. If
+// several removals follow each other, it returns all their members at once, so that the apiservers restart only once.
 func (r *run) membersToWithdraw(plan []Planned) (removal Step, members []Listed) {
 	for _, p := range plan {
 		m := r.last.member(p.Step.ID)
@@ -179,9 +183,10 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 	return nil
 }
 
-// skipWithdrawal reports whether a removal may proceed during an alarm, when the apiservers can neither be notified nor
-// confirm. The removal may be necessary to clear the alarm. It is allowed only for an unhealthy member, which does not
-// serve the apiservers anyway.
+// skipWithdrawal reports whether a member may be removed without first asking the apiservers to stop using it. It is
+// called during an etcd alarm, which blocks the writes for both the request and the apiservers' confirmations. The removal
+// may be necessary to clear the alarm. It is allowed only for an unhealthy member, which does not serve the apiservers
+// anyway.
 func (r *run) skipWithdrawal(s Step) (bool, error) {
 	if r.last.isHealthy(s.ID) {
 		return false,

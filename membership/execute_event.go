@@ -10,8 +10,8 @@ import (
 // step that took effect.
 const EventStart = "start"
 
-// Event describes a step to the operator's automation, which receives it as JSON. After a crash, [EventStart] is sent
-// again if the member is not running.
+// Event describes a step of a membership change. The operator's own automation receives it as JSON. If the change is
+// resumed after a crash and the new member is not running, the event [EventStart] is sent again.
 type Event struct {
 	Step      string      `json:"step"`      // add, start, promote, remove, update or move-leader
 	ClusterID string      `json:"clusterID"` // hexadecimal
@@ -29,7 +29,7 @@ type EventMember struct {
 	Zone     string   `json:"zone,omitempty"`
 }
 
-// EventStarted describes an etcd to start.
+// EventStarted holds the settings with which a new member's etcd must be started.
 type EventStarted struct {
 	InitialCluster string            `json:"initialCluster"`
 	Environment    map[string]string `json:"environment"` // etcd's environment variables, such as ETCD_NAME

@@ -45,8 +45,9 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 	}
 }
 
-// compare compares the voters' data during a CORRUPT alarm, and reports whether it ran a new comparison. The alarm
-// blocks writes, so an earlier result remains valid until another member can be compared.
+// compare compares the voters' data during a CORRUPT alarm, and reports whether it ran a new comparison. The alarm blocks
+// writes, so the data does not change and an earlier result can be reused. A new comparison is needed once a member is
+// available that the earlier result does not cover.
 func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	if !o.Alarmed(Corrupt) {
 		return false, nil
@@ -67,9 +68,9 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	return true, nil
 }
 
-// pin records the observation and ties the run to its cluster id. It returns an error if the endpoints belong to two
-// clusters, for example because a new etcd has bootstrapped its own. It also refuses a cluster that cannot be changed
-// safely.
+// pin records the observation, and restricts all later observations of the run to the same cluster id. It returns an error
+// if the endpoints belong to two clusters, for example because a new etcd has bootstrapped a separate cluster. It also
+// returns an error if the observed cluster cannot be changed safely.
 func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {
 		for _, f := range o.Foreign {
@@ -138,8 +139,8 @@ func (r *run) endpoints() []string {
 	return endpoints
 }
 
-// memberEndpoints returns the members' endpoints from the last observation. The lock uses only these endpoints, because
-// a lock taken in another cluster would not stop other operators.
+// memberEndpoints returns the members' endpoints from the last observation. The lock is taken only through these
+// endpoints. Any other endpoint may lead to a different cluster, and a lock there would not stop other operators.
 func (r *run) memberEndpoints() []string {
 	var endpoints []string
 	for _, m := range r.last.Listed() {

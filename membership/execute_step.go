@@ -22,7 +22,8 @@ const maxFailures = 3
 // take executes a permitted step and waits until its effect is visible. Even after a nil error, the step may have had
 // no effect, so the caller must observe the cluster and try again.
 func (r *run) take(ctx context.Context, p Planned) error {
-	// An alarm has prevented locking. The alarm may be newer than the plan, so check again whether the step needs the lock.
+	// A nil lock means that an etcd alarm has prevented locking. The alarm may have been raised after the plan was made,
+	// so check again whether the step may run without the lock.
 	if r.lock == nil {
 		p.NoLock = checkWithoutLock(r.last, p.Step)
 		if err := r.permit(p); err != nil {

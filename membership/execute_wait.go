@@ -31,7 +31,7 @@ func (r *run) waitForJoin(ctx context.Context, p Planned) error {
 			}
 		}
 
-		// Start the timeout only now, because OnStep may have taken a long time.
+		// Start the timeout for the member to join only now, because the OnStep callback may have taken a long time.
 		r.joinWait = &joinWait{p, r.Now()}
 
 		// The member may have caught up while it was being started, so observe again without sleeping.
@@ -57,8 +57,8 @@ func (r *run) waitForJoin(ctx context.Context, p Planned) error {
 	return nil
 }
 
-// endJoinWait ends the wait for a new member once the plan no longer starts with that wait. If the member has caught
-// up, it reports the step as done.
+// endJoinWait stops waiting for a new member, unless the first remaining step still waits for that member. If the member
+// has caught up, endJoinWait reports the waiting step as done.
 func (r *run) endJoinWait(remaining []Step) {
 	h := r.joinWait
 	if h == nil || len(remaining) > 0 && remaining[0].Kind == quorum.Heal && remaining[0].ID == h.planned.Step.ID {
@@ -110,8 +110,9 @@ func roundDown(n uint64) uint64 {
 	return n / unit * unit
 }
 
-// giveUp ends the wait for a new member. If the goal says so, it removes a member that never started. It
-// observes the cluster again before each attempt, because the member may have started or caught up since.
+// giveUp stops waiting for a new member that has not joined in time. For some goals, it also removes that member if it
+// never started. giveUp observes the cluster again before each removal attempt, because the member may have started or
+// caught up in the meantime.
 func (r *run) giveUp(ctx context.Context, waited Step) error {
 	g, _ := r.goal.(goal)
 	timeoutErr := r.joinTimeoutError(waited)

@@ -80,7 +80,8 @@ func findQuorum(o *Observation) []Finding {
 	switch {
 	case !o.HasQuorum:
 		return append(noLeaderYet(o), quorumLost(o)...)
-	case o.hasConflictingData(): // the members that are missing are in another cluster
+	case o.hasConflictingData():
+		// The voters that seem to be missing are running in another cluster.
 		return nil
 	case count.Tolerates() < 0:
 		return []Finding{{Severity: Warning, Code: finding.QuorumNotSeen,
@@ -156,8 +157,8 @@ func noLeaderYet(o *Observation) []Finding {
 		Remedy: installer.CheckPeers + "\nafter a partition, wait a moment for the election, and look again: etcdha member status"}}
 }
 
-// auditFirst precedes the advice to add a member to a single-voter cluster. The observed voter may be running as a
-// separate cluster, apart from the other members.
+// auditFirst is a line of advice that is shown before the advice to add a member to a single-voter cluster. Other members
+// may exist already, if the observed voter has split off from them into a separate cluster.
 const auditFirst = "if you expected more members, first look for them: etcdha audit\n"
 
 // quorumLost returns the finding for a lost quorum. It lists the members that still answer, ordered by newest raft log.

@@ -28,8 +28,8 @@ func findAlarms(o *Observation) []Finding {
 
 // Outlived reports whether the cause of an alarm is gone.
 //
-// A NOSPACE alarm is outlived when its member has been removed. A CORRUPT alarm may name the wrong member, so it is
-// outlived only when [AgreeHash] has found the same data on all voters.
+// The cause of a NOSPACE alarm is gone when the member that the alarm names has been removed. A CORRUPT alarm may name the
+// wrong member, so its cause is gone only when [AgreeHash] has found the same data on all voters.
 func (o *Observation) Outlived(a Alarm) bool {
 	if a.Type == Corrupt {
 		return o.allAgree()

@@ -14,9 +14,9 @@ func (o *Observation) hasConflictingData() bool {
 	return o.Conflict != "" || len(o.Foreign)+len(o.diverged) > 0
 }
 
-// HasDiverged reports whether the members' revisions show that their data differs. This is the case if a member has
-// caught up with the leader, but lacks a revision that another member reached earlier. Writes during the observation
-// can hide a small difference; [AgreeHash] compares the content.
+// HasDiverged reports whether the members' revisions show that their data differs. The data differs if a member has
+// applied the leader's whole raft log, but its revision is still lower than a revision that another member reported
+// earlier. Concurrent writes raise the revision and can hide a small gap. To compare the data itself, use [AgreeHash].
 func (o *Observation) HasDiverged() bool { return len(o.diverged) > 0 }
 
 // Revision returns the leader's revision. It returns 0 if the revision is unknown, if quorum is lost, or if members
@@ -100,7 +100,9 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 func (o *Observation) bootstrappedRemedy(m *Member) string {
 	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopAdvice())
 	if o.HasQuorum {
-		remedy += "\nset its data aside there: etcdha host set-aside" // --ssh refuses a host with the data of another cluster
+		// The user must move the data aside by hand, because etcdha's --ssh mode refuses a host with another cluster's
+		// data.
+		remedy += "\nset its data aside there: etcdha host set-aside"
 		remedy += "\nthen, on the host of another member:\n" + o.Layout().Rebuild(m.Label(), m.PeerURLs)
 	}
 	return remedy

@@ -79,13 +79,13 @@ func healthFinding(o *Observation, m *Member) (f Finding, ok bool) {
 		}
 	}
 
-	return Finding{}, false // cluster-wide problems and alarms have their own findings
+	return Finding{}, false // the other states are covered by findings about the cluster or its alarms
 }
 
 // downFinding returns the finding for a member that is down.
 //
-// The remedy suggests a membership change only if the cluster has quorum and no conflicting data. Other findings
-// explain how to solve these two problems first.
+// The remedy suggests a membership change only if the cluster has quorum and its servers have no conflicting data. A lost
+// quorum and conflicting data must be fixed first, and each has its own finding.
 func downFinding(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Warning, Code: finding.MemberDown,
 		Text: fmt.Sprintf("%s does not answer: %v", m.Label(), m.Err), Remedy: "start its etcd"}
@@ -121,7 +121,8 @@ func neverStartedFinding(o *Observation, m *Member) Finding {
 	case o.hasConflictingData():
 		f.Remedy = ""
 	case o.HasQuorum:
-		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String()) // advise no login, because the host may not exist
+		// Suggest the command without --ssh, because the member's host may not exist.
+		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String())
 	}
 
 	if !m.Learner {

@@ -16,7 +16,8 @@ func (f *Finding) setCommand(command string) {
 	f.Command = command
 }
 
-// setAdvice sets a remedy that the user has to read before running anything.
+// setAdvice sets the finding's remedy to a text for the user to read. It clears Command, because such a text cannot be run
+// as is.
 func (f *Finding) setAdvice(remedy string) {
 	f.Remedy = remedy
 	f.Command = ""
@@ -37,7 +38,8 @@ func (o *Observation) postponeWithoutQuorum(f *Finding) {
 	}
 }
 
-// leaveToInstaller replaces f's remedy if the remedy needs a membership change that only the cluster's installer may make.
+// leaveToInstaller adapts f's remedy to a cluster that an installer such as k3s manages. If the remedy needs a membership
+// change that only the installer may make, the remedy is replaced.
 func (o *Observation) leaveToInstaller(f *Finding) {
 	if remedy := o.commands.Remedy(f.Code, f.Remedy); remedy != f.Remedy {
 		f.setAdvice(remedy)

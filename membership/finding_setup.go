@@ -40,8 +40,8 @@ func findVersions(o *Observation) []Finding {
 		}
 
 		if len(who) > 0 {
-			// The promotion bug is marked ByChoice, because kubeadm 1.29 installs an affected version. A permanent
-			// alert would hide real failures.
+			// Report the bug that loses promotions as a property of the setup (ByChoice), not as a failure. kubeadm 1.29
+			// installs an affected etcd version, so its clusters would raise a permanent alert that hides real failures.
 			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == finding.BugPromotion,
 				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + o.commands.Upgrade()})
 		}

@@ -116,8 +116,9 @@ const (
 )
 
 // healthiest returns the best voter to lead instead of the current leader, or nil if no other voter is healthy. It
-// prefers, in this order: members that stay, the smallest lag, the member that the plan has named, the lowest latency,
-// a known zone, and the order of the list.
+// prefers, in this order: a voter that stays in the cluster, the smallest raft lag, the voter that was already shown to
+// the user as the next leader, the lowest latency, and a voter whose zone is known. On a tie, the first voter in the
+// member list wins.
 func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 	var voters []*Member
 	for i := range o.Members {

@@ -10,8 +10,8 @@ import (
 // etcd must be started separately. If promote is set, the goal is reached once the member has started, caught up and
 // become a voter.
 //
-// It is a usage error if a voter with this name and these URLs exists but does not answer in the first observation. If
-// that voter has lost its data, it has to be replaced.
+// The goal fails with a usage error if the cluster already has a voter with this name and these URLs, and that voter does
+// not answer when the cluster is first observed. If that voter has lost its data, use [Replace] instead.
 func Add(name string, peerURLs []string, promote bool) Goal {
 	return goal{addition{name: name, peerURLs: peerURLs, promote: promote}}
 }

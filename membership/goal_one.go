@@ -7,8 +7,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// The goals in this file concern one existing member, given by its name or its id in
-// hex. The first observation determines which member that is.
+// Each goal in this file concerns one existing member, which the caller identifies by name or by hexadecimal id. The goal
+// looks the member up once, when the cluster is first observed.
 
 // Promote returns the goal of turning a learner into a voter.
 func Promote(member string) Goal { return goal{promotion{who: member}} }
@@ -65,7 +65,8 @@ func (r removal) resolve(o *Observation) (decider, error) {
 		r.id = m.ID
 	case !isID(r.who):
 		return nil, err
-	case o.HasQuorum: // without quorum, the member list may be stale
+	case o.HasQuorum:
+		// Report a missing member only if the cluster has quorum, because the member list may be stale otherwise.
 		return nil, fail.WithHint(fmt.Errorf("remove %s: %w", r.who, ErrNotFound),
 			"it may have been removed already; the members are %s", o.labels())
 	}

@@ -52,7 +52,8 @@ type match struct {
 func (r reach) match(o *Observation) *match {
 	v := &match{o, r.target, make(map[quorum.ID]*TargetMember)}
 
-	// Pair members and entries by the strongest criterion first.
+	// Pair the observed members with the target's entries: first by equal peer URLs, then by a shared peer URL, then by
+	// name.
 	for _, is := range []func(*Member, *TargetMember) bool{
 		func(m *Member, t *TargetMember) bool { return sameURLs(m.PeerURLs, t.PeerURLs) },
 		func(m *Member, t *TargetMember) bool { return shareURL(m.PeerURLs, t.PeerURLs) },
@@ -169,8 +170,8 @@ func (v *match) removeLearner() (Step, bool, error) {
 	}))
 }
 
-// advanceLearner returns the next step toward promoting a learner that the target lists as a voter. If the target lists
-// it as a learner, the step only waits for it to start.
+// advanceLearner returns the next step for a learner. If the desired membership lists the learner as a voter, the step
+// leads toward its promotion. If the learner is meant to stay a learner, the step only waits for its etcd to start.
 func (v *match) advanceLearner() (Step, bool, error) {
 	waits := func(m *Member) bool { return m.Learner && (!v.wanted[m.ID].Learner || !m.Started()) }
 	m := v.find(func(m *Member) bool { return waits(m) && v.isHealthy(m.ID) })

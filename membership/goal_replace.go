@@ -14,9 +14,9 @@ import (
 // A healthy old voter is removed last. An unhealthy member is removed first, because it only reduces the fault tolerance.
 // A learner is also removed first, because it has no vote and etcd allows only one learner.
 //
-// The new member is identified by its peer URLs. If peerURLs is empty, the new member runs on the old member's host
-// with the same URLs. Such a call cannot be resumed once the old member is removed. Its error then shows the command
-// that resumes the work.
+// The new member is identified by its peer URLs. If peerURLs is empty, the new member runs on the old member's host with
+// the same URLs. If such a call is interrupted after the old member was removed, repeating the call fails, because the
+// URLs are no longer known. The error then shows the command that resumes the work.
 //
 // When a call is resumed, the member that matches old may already be the new member. Replace decides as follows:
 //
@@ -60,7 +60,8 @@ func (r replacement) resolve(o *Observation) (decider, error) {
 	switch {
 	case !inPlace || !old.Learner && r.isOld(o, old):
 		r.oldID = old.ID
-	case old.Learner || old.Name == r.name: // this member is already the replacement
+	case old.Learner || old.Name == r.name:
+		// The member found under the old name or id is already the new member, so there is nothing to remove.
 	default:
 		return nil, fail.WithHint(fail.Usagef("member %s is still running at the new member's peer URLs", old.Label()),
 			"use different --peer-urls for the new member, or stop the old member first")
@@ -68,10 +69,12 @@ func (r replacement) resolve(o *Observation) (decider, error) {
 	return r, nil
 }
 
-// isOld reports whether m, a voter at the new member's peer URLs, is the old member.
+// isOld reports whether m is the member to be replaced. m is a voter that has the new member's peer URLs, so it could be
+// either the old or the new member.
 //
-// Normally, m is the old member if it is unhealthy. If the old and the new member were given by the same name, m must
-// also be dead. A member that answers but is behind may be the new member, promoted a moment ago.
+// Normally, an unhealthy m is the old member. If the caller gave the same name for both members, m counts as the old
+// member only if it does not answer or is corrupt. An m that answers but is behind may be the new member, promoted a
+// moment ago.
 func (r replacement) isOld(o *Observation, m *Member) bool {
 	if m.Name != r.old || m.Name != r.name {
 		return !o.isHealthy(m.ID)
@@ -79,8 +82,9 @@ func (r replacement) isOld(o *Observation, m *Member) bool {
 	return o.isDead(m)
 }
 
-// keeps reports whether m stays in the cluster. It returns false for the old member. It also returns false for a member
-// that never started: that member has no name, so no replace command could be suggested for it.
+// keeps reports whether m is meant to stay in the cluster. If such a member is down, the user is advised to replace it by
+// name instead of removing it. keeps returns false for the member being replaced, and for a member that never started and
+// so has no name.
 func (r replacement) keeps(m quorum.Member) bool { return m.Name != "" && m.ID != r.oldID }
 
 // notes returns a note if the old member does not exist. In that case, the goal only adds the new member.
@@ -106,8 +110,9 @@ func (r replacement) findOld(o *Observation) (*Member, error) {
 	return m, err
 }
 
-// resume resolves the goal when the old member has already been removed. If no peer URLs were given, it finds the new
-// member by name. This fails if the new member has not started, because it has no name yet.
+// resume identifies the new member when an interrupted replacement has already removed the old member. If the caller gave
+// no peer URLs, resume looks the new member up by name. That lookup fails if the new member has not started, because etcd
+// does not know its name yet.
 func (r replacement) resume(o *Observation) (decider, error) {
 	if len(r.peerURLs) > 0 {
 		return r, checkNew(r.name, r.peerURLs)

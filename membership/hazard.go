@@ -80,8 +80,8 @@ type bug struct {
 
 var bugs = []bug{
 	{
-		// etcd keeps the membership in two stores, and these versions write a promotion to only one store. etcd 3.6
-		// reads the other store, so the voter is a learner again after an upgrade.
+		// etcd stores the member list in two places. The affected versions record the promotion of a learner in only one
+		// place. etcd 3.6 reads the other place, so the promoted member is a learner again after an upgrade to 3.6.
 		code: finding.BugPromotion,
 		affectsMember: func(_ *Observation, m *Member) bool {
 			return m.forgetsPromotions()
@@ -91,7 +91,8 @@ var bugs = []bug{
 		remedy:      "upgrade every member to etcd " + ReleaseBefore36 + " or later first",
 	},
 	{
-		// The membership store that etcd 3.6 reads may still contain members that were removed long ago.
+		// etcd stores the member list in two places. The copy that etcd 3.6 reads may still contain members that were
+		// removed long ago.
 		code: finding.BugZombies,
 		affectsMember: func(o *Observation, m *Member) bool {
 			return m.versionBetween("0.0.0", "3.5.26") && o.has(func(other *Member) bool { return other.versionAtLeast("3.6.0") })

@@ -25,7 +25,7 @@ const RunningKey = RolloutKey + "-running"
 // lock's value.
 type intent struct {
 	Stops    quorum.ID `json:"stops,omitempty"`    // the member that is taken out of service
-	Settings bool      `json:"settings,omitempty"` // settings change on one member at a time
+	Settings bool      `json:"settings,omitempty"` // a rolling restart is changing the members' settings
 	Resizes  bool      `json:"resizes,omitempty"`  // members are being added or removed
 
 	// Until is when the intent expires, by the lock holder's clock. The intent needs its own deadline: a hung command
@@ -81,7 +81,8 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 				continue
 			}
 
-			// Locks written by etcdha release fd3e7400 have no deadline, so assume the default.
+			// An earlier etcdha release (commit fd3e7400) wrote no deadline into its locks. For such a lock, assume that
+			// the deadline is DefaultWait after the lock was taken.
 			v.Intent.Until = cmp.Or(v.Intent.Until, v.Since.Add(DefaultWait))
 			isOverdue = isOverdue || now.After(v.Intent.Until)
 

@@ -34,8 +34,8 @@ const (
 	// lockRenewal is the default interval between lease renewals. It allows three attempts before the lease expires.
 	lockRenewal = LockTTL / 4
 
-	// lockRequest is the timeout of one lock request. It leaves time to try another endpoint. A renewal is also limited
-	// to the renewal interval.
+	// lockRequest is the timeout of one lock request. It is short enough to leave time for trying another endpoint. A
+	// request that renews the lease also times out after the renewal interval, if that interval is shorter.
 	lockRequest = 2 * time.Second
 )
 
@@ -61,9 +61,9 @@ type LockOptions struct {
 	Endpoints []string
 	Who       string // name of the holder, shown to other operators
 
-	// Owner identifies a group of callers that never run at the same time, because they share a separate lock on their
-	// host. If a caller finds its own Owner in the etcd lock, the holder must therefore be dead, and the caller takes
-	// the lock over. An empty Owner never matches.
+	// Owner is a name shared by callers that never run at the same time, because a separate lock on their host serializes
+	// them. If a caller finds that the etcd lock is held under its own Owner, the previous holder must have died. The
+	// caller then takes the etcd lock over. An empty Owner never matches.
 	Owner string
 
 	// Member is the id of the member on the holder's host, or 0 if there is none. It is published in the lock's value.
@@ -78,11 +78,12 @@ type LockOptions struct {
 	// Host is the holder's host name, or "". It is published in the lock's value.
 	Host string
 
-	// Keys is a digest of the public keys that the holder encrypts to, or "". It is published in the lock's value.
+	// Keys is a digest of the public keys with which the lock's holder encrypts backups, or "". It is stored in the lock's
+	// value.
 	Keys string
 
-	// PlannedUntil is the deadline after which the work under [RunningKey] is no longer reported as planned. It
-	// defaults to [DefaultWait] after the lock is taken.
+	// PlannedUntil applies to the lock at [RunningKey]. Until this time, disruptions that the lock's holder causes are
+	// reported as planned work and not as failures. The default is [DefaultWait] after the lock is taken.
 	PlannedUntil time.Time
 }
 
@@ -269,8 +270,8 @@ func (l *etcdLock) put(ctx context.Context, conn *grpc.ClientConn) (*mvccpb.KeyV
 	return kvs[0], nil
 }
 
-// canTakeOver reports whether the holder of a lock cannot be alive. This is the case if the lock has our own Owner, or
-// was restored from another cluster's backup.
+// canTakeOver reports whether the holder of an existing lock is certainly gone. That is true in two cases: the lock has
+// the same [LockOptions.Owner] as l, or the lock's key came from another cluster through a restored backup.
 func (l *etcdLock) canTakeOver(value []byte) bool {
 	var v lockValue
 	if json.Unmarshal(value, &v) != nil {

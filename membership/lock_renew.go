@@ -22,8 +22,8 @@ func (l *etcdLock) keepAlive(ctx context.Context) {
 			return
 		}
 
-		// Learn the endpoints of new members, because all original members may eventually be removed. Skip this after a
-		// failed renewal, to save the remaining time for the next renewal.
+		// Look up the endpoints of new members, because all original members may eventually be removed. Skip the lookup
+		// after a failed renewal, because the time left on the lease is needed for the next renewal.
 		if err == nil {
 			_ = l.try(ctx, l.learnEndpoints)
 		}
@@ -73,7 +73,8 @@ func (l *etcdLock) renewOn(ctx context.Context, on *renewalStream) error {
 		return err
 	}
 
-	// A cluster that was restored from a backup may have the same lease, but not the lock.
+	// Also check the cluster id. A cluster that was restored from a backup may contain the same lease, but the lock is
+	// valid only in the cluster in which it was taken.
 	if r.TTL <= 0 || l.checkCluster(r.Header) != nil {
 		l.extend(time.Time{}, 0)
 		return etcdclient.FinalError{Err: ErrLockLost}

@@ -31,9 +31,9 @@ type ObserveOptions struct {
 	// logs each such connection, so do not set TryPeers for repeated observations.
 	TryPeers bool
 
-	// Earlier is the previous observation in a series. For the first of the series, pass an empty Observation. Like
-	// TryPeers, a non-nil Earlier enables the check whether members would rejoin after a restart. A peer URL that was
-	// fine in Earlier is tested again only after an hour.
+	// Earlier is the previous result if the caller observes the cluster repeatedly. On the first call, pass an empty
+	// Observation. If Earlier is not nil, or if TryPeers is set, Observe tests the peer URLs to check whether the members
+	// would rejoin after a restart. A peer URL that worked in Earlier is tested again only after an hour.
 	Earlier *Observation
 
 	// removed holds the endpoints of removed members, which must not be queried anymore.
@@ -91,7 +91,8 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 		return nil, errors.Join(errs...)
 	}
 
-	// The cluster has quorum now. If a member reported no leader a moment ago, quorum has just come back.
+	// A linearizable member list proves that the cluster has quorum now. If a member reported no leader a moment ago,
+	// quorum has just come back, so query the members again that did not answer.
 	if linearizable && slices.ContainsFunc(l.answers, func(a *answer) bool { return a.status.Leader == 0 }) {
 		l.retryMissing(ctx)
 		l.excludeBootstrapped()

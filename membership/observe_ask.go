@@ -244,8 +244,8 @@ func (l *observer) whyUnreachable(listed Listed) error {
 		}
 	}
 
-	// Match foreign endpoints by host. A member that has bootstrapped its own cluster does not publish its client URLs
-	// in this cluster.
+	// Check whether a server of another cluster runs on the host in the member's peer URLs. Client URLs cannot be
+	// compared: a member that has bootstrapped its own cluster does not publish its client URLs in this cluster.
 	for _, f := range l.foreign {
 		isForeignHost := func(host string) bool { return slices.Contains(etcdclient.Hosts(f.Endpoint), host) }
 		if slices.ContainsFunc(etcdclient.Hosts(listed.PeerURLs...), isForeignHost) {

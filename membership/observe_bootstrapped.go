@@ -12,9 +12,9 @@ import (
 // A member that loses its disk and restarts with its original flags bootstraps its own cluster. The new cluster has the
 // same ids as the old cluster, so only their histories distinguish them.
 
-// hasBootstrapped reports whether the first member has bootstrapped its own cluster, judging by the second member's
-// answer. The second member must list the first, but be missing from the first's list. It must also have a different
-// leader and newer data.
+// hasBootstrapped reports whether member a has bootstrapped its own cluster, judging by the answer of member b. It assumes
+// so if all of these hold: b's member list contains a, a's member list lacks b, a follows a different leader than b, and a
+// has a lower revision than b.
 func hasBootstrapped(a, b *answer) bool {
 	if a.list == nil || b.list == nil {
 		return false

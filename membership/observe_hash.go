@@ -16,9 +16,10 @@ import (
 
 // AgreeHash compares the voters' data at one revision, and returns findings about any differences.
 //
-// It compares only the voters that are up to date, because the revision of a lagging voter may already be compacted on
-// the others. Without a leader, it compares all voters that answer. Hashes are comparable only after the same
-// compaction. A responding voter that cannot be compared gets a notice. Learners are skipped.
+// It compares only the voters that are up to date, because the revision of a lagging voter may already be compacted on the
+// others. Without a leader, it compares all voters that answer. Two hashes are comparable only if both voters were last
+// compacted at the same revision. For each responding voter that cannot be compared, the result has a finding with the
+// severity [Notice]. Learners are skipped.
 //
 // A member applies no writes while it computes a hash. The members are therefore asked one at a time, and the leader last.
 //
@@ -87,9 +88,9 @@ func mayStillHash(err error) bool {
 
 // hashOf asks a member for its hash at a revision.
 //
-// During a CORRUPT alarm, nothing is written, so hashOf asks for the hash of all data instead. That hash also reveals a
-// member that has lost or gained a revision. The request also bypasses the hashes that etcd caches at each compaction,
-// which have a different compact revision.
+// A CORRUPT alarm blocks writes, so during that alarm hashOf ignores the revision and asks for the hash of all data. This
+// has two advantages. The hash also differs if a member has lost or gained a revision. And etcd computes a fresh hash,
+// instead of returning one that it cached at a compaction. A cached hash would have a different compact revision.
 func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision int64) (Hash, error) {
 	if !o.Alarmed(Corrupt) {
 		return r.Hash(ctx, m.Endpoint, revision)

@@ -26,8 +26,8 @@ func (c *EtcdClient) keys(ctx context.Context, endpoint string) (pb.KVClient, er
 	return pb.NewKVClient(conn), err
 }
 
-// readKeys completes the observation from keys in etcd: the lock holders' intent, the stacked etcd pods, and the nodes
-// being changed.
+// readKeys reads keys from etcd and adds three things to the observation: the work that the lock holders have announced,
+// the nodes that have a stacked etcd pod, and the nodes that are being added or removed.
 func (l *observer) readKeys(ctx context.Context, o *Observation) {
 	r, isReal := l.reader.(keyReader)
 	m := o.member(o.Leader)
@@ -83,8 +83,9 @@ func readChangingNodes(ctx context.Context, kv pb.KVClient, clusterID uint64) (n
 	return names
 }
 
-// isNode reports whether the named member runs on a control-plane node. It also checks the unfinished change, because
-// Kubernetes does not list the pod of a node that is still joining.
+// isNode reports whether the named member runs on a control-plane node. It looks for the node's etcd pod in Kubernetes. A
+// node that is still joining has no such pod yet, so isNode also accepts the nodes that etcdha is currently adding or
+// removing.
 func (o *Observation) isNode(name string) bool {
 	return o.HasStackedPod(name) || slices.Contains(o.changingNodes, name)
 }

@@ -98,10 +98,12 @@ func (l *observer) newestRevision() (newest answer) {
 	return newest
 }
 
-// findDiverged returns a finding if a member has caught up, but lacks a revision that another member reached earlier.
+// findDiverged returns a finding if a member has applied the whole raft log, but its revision is lower than a revision
+// that another member reported earlier.
 //
-// This can happen after a restore that keeps the old ids, when an etcd joins with its old flags and an empty disk. etcd
-// notices nothing, because the raft log starts over on both sides.
+// This can happen after a restore that keeps the old cluster and member ids. An etcd that starts with its old flags and an
+// empty disk then joins without the restored data. etcd does not detect this, because both the restored members and the
+// empty member begin with a new raft log.
 func (l *observer) findDiverged(ctx context.Context, before answer) []Finding {
 	lacks := func(a *answer) bool {
 		return a.caughtUp && a.status != nil && a.status.Revision < before.status.Revision
@@ -110,7 +112,8 @@ func (l *observer) findDiverged(ctx context.Context, before answer) []Finding {
 	var lack []string
 	for _, a := range l.answers {
 		if lacks(a) {
-			// Confirm with a fresh status. etcd reads the revision before the raft index, and may apply entries in between.
+			// Read the status again to confirm the gap. When etcd builds a status, it reads its revision first and its
+			// raft index later. If it applies entries in between, the revision looks too low for the index.
 			l.refresh(ctx, a)
 		}
 		if lacks(a) {

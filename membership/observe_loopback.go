@@ -75,8 +75,8 @@ func (o *Observation) sharesLoopback() bool {
 	return len(urls) > 1 && len(slices.Compact(urls)) == 1 && etcdclient.OnLoopback(urls[0])
 }
 
-// Reported is like [Observation.State], but also treats [Connected] members as healthy. Use it only for reports, never
-// to decide on a change.
+// Reported is like [Observation.State], but also treats a member as healthy if it is only known to have a peer connection
+// (see [Connected]). Use the result only to show the cluster's status, never to decide on a change.
 func (o *Observation) Reported() quorum.State {
 	s := o.State()
 	for i, m := range o.Listed() {

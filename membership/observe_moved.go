@@ -49,7 +49,8 @@ func (l *observer) findMoved(ctx context.Context, o *Observation) {
 	}
 	wg.Wait()
 
-	// If the cluster works but no peer URL is reachable from this host, the members may use a separate network.
+	// If the cluster has quorum but this host reaches no peer URL, do not conclude that the members have moved. They may
+	// talk to each other over a network that this host cannot reach.
 	if o.HasQuorum && len(members) > 1 && !slices.Contains(found, true) {
 		return
 	}
@@ -63,7 +64,9 @@ func (l *observer) findMoved(ctx context.Context, o *Observation) {
 // returns "".
 func (o *Observation) otherAddress(m *Member) string {
 	at := etcdclient.Hosts(m.ClientURLs...)
-	if !o.HasQuorum { // without quorum, the listed client URLs predate the member's last start
+	// Without quorum, a restarted member cannot publish its client URLs, so the listed URLs may be outdated. Use the
+	// endpoint at which the member answered.
+	if !o.HasQuorum {
 		at = etcdclient.Hosts(m.Endpoint)
 	}
 	at = slices.DeleteFunc(at, etcdclient.IsLoopback)

@@ -1,5 +1,5 @@
 package membership
 
-// HasPlannedWork reports whether an etcdha command holds a lock on the members, and so may change, restart or
-// defragment them. It ignores a command that has run past its announced deadline.
+// HasPlannedWork reports whether an etcdha command holds a lock that allows it to change, restart or defragment members.
+// Such a command stores a deadline in its lock. After that deadline, HasPlannedWork ignores the command.
 func (o *Observation) HasPlannedWork() bool { return o.intent != intent{} }

@@ -76,7 +76,8 @@ func evaluateStep(o *Observation, s Step) Planned {
 		p.Refusal = refusal
 	}
 
-	// Updating a member that has moved cannot cost quorum, because its current peer URLs are already unusable.
+	// If a member's host has a new address, the member's listed peer URLs are already unusable. Updating them therefore
+	// cannot cost quorum.
 	if m := o.member(s.ID); m != nil && m.movedTo != "" && s.Kind == quorum.Update {
 		p.During = p.Before
 		if p.Refusal != nil && p.Refusal.Reason == quorum.LosesQuorum {
@@ -87,8 +88,8 @@ func evaluateStep(o *Observation, s Step) Planned {
 	if hazard, ok := errors.AsType[*Hazard](CheckVersions(o, s)); ok {
 		p.Hazard = hazard
 	}
-	// A corruption hazard overrides other refusals. Their remedies could remove the member that is needed to identify
-	// the correct data.
+	// If the step is unsafe because of corrupt data, report only that reason. The advice for the other refusals could tell
+	// the user to remove a member that is needed to identify the correct data.
 	if hazard := o.corruptionHazard(s); hazard != nil {
 		p.Refusal = nil
 		p.Hazard = hazard
@@ -114,7 +115,8 @@ func checkWithoutLock(o *Observation, s Step) error {
 // A decider is a goal that returns one step at a time. A plan is built by calling next repeatedly, each time on the
 // simulated result of the previous step. Planning again after any step therefore yields the rest of the same plan.
 type decider interface {
-	// resolve binds a member name, or "best", to a specific member. After a step, the same word could refer to another member.
+	// resolve looks up the member that the goal names, or that the keyword "best" selects, and returns a goal fixed to
+	// that member. If it were looked up again after a step, the same name or keyword could select another member.
 	resolve(o *Observation) (decider, error)
 
 	// next returns the first remaining step, or false if the goal is reached.

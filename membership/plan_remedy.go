@@ -66,8 +66,8 @@ func (p Planned) describeRemedyStep(s quorum.Step) string {
 	return advice.ByHand.Line(advice.Change{Verb: string(s.Kind), Names: []string{cmp.Or(m.Name, name)}})
 }
 
-// layoutOf returns the layout to use in advice about m. For a member that never started, the advice involves no login,
-// because its host may not exist.
+// layoutOf returns how m is deployed, which determines the commands to suggest for m. For a member that never started, it
+// returns [advice.ByHand]. Those commands do not use ssh, which matters because the member's host may not exist.
 func (p Planned) layoutOf(m quorum.Member) advice.Layout {
 	if p.layout == nil || m.Name == "" {
 		return advice.ByHand

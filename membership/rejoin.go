@@ -42,8 +42,9 @@ type peerProber interface {
 	probePeer(ctx context.Context, peerURL string) peerPort
 }
 
-// isCurrent reports whether the probe result can be reused. Reuse keeps etcd's log quiet, because etcd logs each
-// connection that it refuses. A certificate that expires soon is always read again, so that its renewal shows at once.
+// isCurrent reports whether the probe result can be reused. Probing less often keeps etcd's log quiet, because etcd logs
+// each connection that it refuses. A result is never reused if its certificate expires soon, so that a renewed certificate
+// is noticed at once.
 func (p peerPort) isCurrent(now time.Time) bool {
 	endsSoon := p.certificate != nil && p.certificate.NotAfter.Before(now.AddDate(0, 0, 31))
 	isFaulty := p.isClosed || p.certificateFault() != ""
@@ -82,7 +83,8 @@ func (l *observer) probePeers(ctx context.Context, o *Observation) {
 		}
 
 		limit := probeTimeout
-		// A member that has caught up gets more time: only this probe can reveal its faults, and its host may be busy.
+		// Allow more time for a member that has caught up. Such a member looks healthy, so only this probe can reveal a
+		// fault of its peer port. A busy host may exceed the short timeout.
 		if m.CaughtUp {
 			limit = l.options.Timeout
 		}
@@ -137,7 +139,8 @@ func (o *Observation) rejoinProblems(m *Member, next []string) (found []Finding)
 		found = append(found, o.badPeerCertificate(m))
 	}
 
-	// The members may use a network that this host cannot reach, so a closed port is only reported if other evidence supports it.
+	// A peer port may look closed only because the members use a network that this host cannot reach. So report a closed
+	// port only with further evidence, such as another member whose peer port is open.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
 	hasOtherPort := len(listens) > 0 && !shareURL(urlsAt(listens, "::"), urlsAt(m.PeerURLs, "::"))
 	isConfirmed := hasOtherPort || m.peer.lacksTLS || o.has(func(other *Member) bool { return other.peer.isOpen })
@@ -148,7 +151,8 @@ func (o *Observation) rejoinProblems(m *Member, next []string) (found []Finding)
 	validListenURLs := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
 	switch {
 	case shareURL(etcdflags.Values(next, "listen-peer-urls"), validListenURLs) &&
-		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs): // the new flags fix the port
+		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs):
+		// The flags for the next start make the member listen at its peer URLs, so there is no problem to report.
 	case m.movedTo != "":
 		found = append(found, movedFinding(o, m))
 	case isClosed && o.isHealthy(m.ID):

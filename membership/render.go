@@ -25,9 +25,9 @@ const DefaultDataDir = "/var/lib/etcd"
 // StartedMember describes the etcd to start for a member that was added.
 type StartedMember struct {
 	Name           string
-	ID             quorum.ID // 0 for a running or restored member, whose data directory must stay
+	ID             quorum.ID // set only for a new member; 0 means that the existing data directory must be kept
 	PeerURLs       []string
-	ClientURLs     []string  // the hosts of PeerURLs, with the leader's client scheme and port
+	ClientURLs     []string  // like PeerURLs, but with the scheme and port of the leader's client URL
 	InitialCluster string    // name=peerURL pairs of all members, for --initial-cluster
 	Version        string    // the leader's etcd version
 	OldID          quorum.ID // the previous member whose data may still be in DataDir; 0 if unknown
@@ -202,9 +202,9 @@ const beforeStart = `# If an old member ran on this host, remove its unit or man
 # The new member cannot reuse the old data, which is moved aside and not deleted.
 `
 
-// AsideCommand returns the shell command that renames the old member directory, and a separate WAL directory if there
-// is one. The command creates the new name even if there is nothing to move, so that a second run does not move the new
-// member's data.
+// AsideCommand returns the shell command that renames the old member directory, and a separate WAL directory if there is
+// one. If there is nothing to rename, the command still creates the destination. A second run sees that the destination
+// exists and does nothing, so it cannot move the new member's data.
 func (n StartedMember) AsideCommand() string {
 	command := n.moveAsideCommand(n.DataDir + "/member")
 	if n.WALDir != "" {
@@ -235,8 +235,9 @@ func (n StartedMember) unknownFlagsComment() string {
 		" ") + "\n# If the other members set these flags, use the same values here.\n"
 }
 
-// portableSettings returns the member's flags, and turns a new member's experimental flags into environment variables.
-// The new member may run a newer etcd, which would exit on a flag that has been removed.
+// portableSettings splits the member's settings into flags and environment variables. For a new member, each experimental
+// flag becomes a variable. The new member may run a newer etcd that no longer has the flag, and etcd exits on an unknown
+// flag but ignores an unknown variable.
 func (n StartedMember) portableSettings() (flags, variables []string) {
 	for _, f := range n.flags() {
 		if name, value, _ := strings.Cut(f, "="); strings.HasPrefix(name, "--experimental-") && n.runningFlags == nil {

@@ -58,7 +58,8 @@ func (n StartedMember) staticPod() (string, error) {
 func (n StartedMember) directories() []flag {
 	all := []flag{{"etcd-certs", pki}, {"etcd-data", n.DataDir}}
 	if n.WALDir != "" {
-		// Mount the parent, because etcd replaces its WAL directory and cannot replace a mount point.
+		// Mount the WAL directory's parent. etcd replaces the WAL directory itself, which would fail if it were a mount
+		// point.
 		all = append(all, flag{"etcd-wal", path.Dir(n.WALDir)})
 	}
 

@@ -40,7 +40,8 @@ func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 		switch {
 		case isSet, isShared, ownFlag.MatchString(name), isListener && shareHost(model.PeerURLs, n.PeerURLs):
 			continue
-		case name == logOutputs && strings.Contains(value, "/"): // etcd does not start if the log directory is missing
+		case name == logOutputs && strings.Contains(value, "/"):
+			// Do not copy a log file path. Its directory may be missing on the new host, and etcd would then not start.
 			n.unknownFlags = append(n.unknownFlags, "--"+logOutputs)
 			continue
 		case isListener:
@@ -75,8 +76,8 @@ func (o *Observation) model() *Member {
 	return cmp.Or(o.find(func(m *Member) bool { return hasKnownFlags(m) && m.ID == o.Leader }), o.find(hasKnownFlags))
 }
 
-// A Template holds the complete settings of an existing member, as read by root on the member's host. From other hosts,
-// only the command line is visible.
+// A Template holds the complete settings of an existing member, as a model for a new member. Only root on the existing
+// member's host can read all these settings. Other hosts can see only the member's command line.
 type Template struct {
 	Flags       []string // all settings, including the environment and the configuration file
 	CommandLine []string
@@ -93,9 +94,11 @@ type Template struct {
 	Hostname, NewHostname string
 }
 
-// NewMember applies the template to a member that has not been added yet. The model argument identifies the template's
-// member, which must have answered in o. The result lists only the new member in InitialCluster, so it cannot start
-// until the other members are filled in.
+// NewMember returns the settings for a member that has not been added yet, based on the template. The model argument is
+// the id of the existing member that the template was read from. That member must have answered in o.
+//
+// The result's InitialCluster lists only the new member. The caller must add the other members before the new member can
+// start.
 func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerURLs []string) StartedMember {
 	// Build an observation that contains only the model, with the template's complete settings.
 	like := *o.member(model)
@@ -130,10 +133,11 @@ func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerUR
 	return n
 }
 
-// moveToEnvironment turns n's copied settings into environment variables, unless they are on the template's command line.
+// moveToEnvironment turns the flags that n copied from an existing member into environment variables. A flag stays a flag
+// only if that member has it on its command line.
 //
-// etcd ignores an unknown variable or configuration key, but exits on an unknown flag. The command lines should also
-// match, because etcdha compares them between members.
+// Variables are safer: etcd ignores an unknown variable or configuration key, but exits on an unknown flag. Also, the two
+// members should have matching command lines, because etcdha compares the command lines of all members.
 func (t Template) moveToEnvironment(n *StartedMember) {
 	typed := maps.Collect(etcdflags.Each(t.CommandLine))
 	if etcdflags.Complete(t.CommandLine) {

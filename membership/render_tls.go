@@ -73,7 +73,8 @@ func (l listener) flagsOf(m *Member) (flags []flag) {
 }
 
 // flagsFor returns the TLS flags for the new member n. It copies them from the first member whose flags are known, and
-// adapts the file paths to n. A path that two members share is not changed.
+// adapts the file paths to n. If two existing members use the same path, that path is not specific to one member, so it is
+// copied unchanged.
 func (l listener) flagsFor(o *Observation, n StartedMember) []flag {
 	model := o.find(func(m *Member) bool { return l.flagsOf(m) != nil })
 	if model == nil {

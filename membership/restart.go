@@ -29,16 +29,17 @@ type RestartOptions struct {
 	// Change restarts the member's etcd, for example by editing its manifest. Undo reverts the change.
 	Change, Undo func() error
 
-	// Process returns the member's process id, or 0 if the member is not running. It may be nil if Change and Undo
-	// return only after the old process has ended. If Process is nil, Undo is also called when Change fails.
+	// Process returns the member's process id, or 0 if the member is not running. The field may be left nil if the Change
+	// and Undo callbacks return only after the old process has ended. With a nil Process, Restart calls Undo even after
+	// Change has returned an error.
 	Process func() int
 
 	// Waiting is called every second with the reason for waiting, to show to the user.
 	Waiting func(why string)
 
-	// InTurn marks this restart as part of a rolling restart of all members. A rolling restart proceeds during a
-	// NOSPACE alarm, although the alarm prevents locking. It also accepts the brief outage of a cluster with two
-	// voters.
+	// InTurn marks this restart as part of a rolling restart of all members. This relaxes two checks. The restart proceeds
+	// during a NOSPACE alarm, although the alarm prevents taking the lock. The restart also proceeds in a cluster with two
+	// voters, although that cluster is briefly unavailable.
 	InTurn bool
 
 	// Resumes continues an interrupted restart, without taking the lock or checking the cluster. If it is set, Change
@@ -48,7 +49,8 @@ type RestartOptions struct {
 	// Settings are the flags that the member will start with, or nil if its flags do not change.
 	Settings []string
 
-	// ChangesSettings announces that the members may have different settings during the restart.
+	// ChangesSettings means that the restart changes the member's settings. It is recorded in the lock, so that other
+	// etcdha processes expect the members' settings to differ for a while.
 	ChangesSettings bool
 
 	// Verify, if not nil, is called once the member is healthy after Change. If it returns an error, the change is undone.
@@ -103,8 +105,8 @@ func (r *restart) verify(ctx context.Context, before int) error {
 	return r.options.Verify()
 }
 
-// undo reverts the change, which restarts the member again. It keeps the change if the member is healthy but another
-// member is not.
+// undo reverts the change, which restarts the member again. There is one exception: if the changed member is healthy but
+// another member is not, undo leaves the change in place and returns an error.
 func (r *restart) undo(ctx context.Context, before int, cause error) error {
 	seen, err := Observe(ctx, r.Client, ObserveOptions{Endpoints: r.endpoints(), ClusterID: r.cluster, Now: r.Now, Sleep: r.Sleep})
 	if err == nil && seen.isHealthy(r.options.Member) {

@@ -49,7 +49,8 @@ func (o *Observation) commonValue(f etcdflags.Flag) string {
 		}
 		if f.Name == etcdflags.Quota {
 			quota, _ := strconv.ParseInt(value, 10, 64)
-			weight = uint64(quota) // a negative quota means no limit, and wraps around to the highest weight
+			// A negative quota means no limit. Converted to uint64, it outweighs every positive quota.
+			weight = uint64(quota)
 		}
 
 		if weight > most {

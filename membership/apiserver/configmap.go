@@ -39,8 +39,9 @@ var (
 		"address. All hosts share that configuration, and the other hosts cannot use the address")
 )
 
-// Hints for [ErrKubeadmStacked] and [ErrKubeadmExternal]. All hosts share kubeadm's configuration, so rewiring a single
-// apiserver does not change the topology recorded there.
+// Hints for [ErrKubeadmStacked] and [ErrKubeadmExternal]. kubeadm's configuration says whether etcd is stacked or
+// external, and all hosts share that configuration. Changing the server list of a single apiserver therefore leaves that
+// setting alone.
 const (
 	stackedHint = "etcdha apiserver rewire --topology external  # after each kubeadm upgrade on this host, run this again. " +
 		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology external"
@@ -83,8 +84,8 @@ func (c *KubeClient) KubeadmConfig(ctx context.Context) (*ConfigMap, error) {
 	return m, nil
 }
 
-// CheckKubeadmStacked returns an [ErrKubeadmExternal] if kubeadm upgrade would make a
-// stacked apiserver external again.
+// CheckKubeadmStacked returns [ErrKubeadmExternal] if kubeadm's configuration describes an external etcd. In that case,
+// kubeadm upgrade would switch an apiserver that uses its local (stacked) member back to the external servers.
 func (c *KubeClient) CheckKubeadmStacked(ctx context.Context) error {
 	_, err := c.KubeadmConfig(ctx)
 	switch {

@@ -13,9 +13,9 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// legacyCopies is the directory that earlier releases used as [DefaultCopies]. Agents installed by those releases still use it.
-// The service user owns the parent directory and could replace this directory. A file in the directory is therefore trusted only
-// if root owns both the file and the directory.
+// legacyCopies is the directory that earlier releases used as [DefaultCopies]. Agents installed by those releases still
+// use it. The parent directory belongs to the user account of the etcdha service, which could therefore replace this
+// directory. A file in the directory is therefore trusted only if root owns both the file and the directory.
 var legacyCopies = "/var/lib/etcdha/apiserver"
 
 // Tests override these variables, as well as legacyCopies.
@@ -27,8 +27,8 @@ var (
 
 var errUntrustedOwner = errors.New("it does not belong to root")
 
-// hasTrustedOwner reports whether a file belongs to root or to the current user. The current user would gain nothing by
-// tampering with the file.
+// hasTrustedOwner reports whether a file belongs to root or to the user who runs this process. That user is trusted
+// because tampering with the file would give the user no additional rights.
 func hasTrustedOwner(info fs.FileInfo) bool {
 	owner := ownerOf(info)
 	return owner == 0 || owner == os.Geteuid()
@@ -72,7 +72,8 @@ func isTrustedFile(dir *os.Root, name string) bool {
 }
 
 func (c copies) listLegacy() (entries []fs.DirEntry) {
-	_ = c.withLegacyDir(func(dir *os.Root) (err error) { // most hosts have no legacy directory
+	// Ignore the error, because the directory that earlier releases used does not exist on most hosts.
+	_ = c.withLegacyDir(func(dir *os.Root) (err error) {
 		entries, err = fs.ReadDir(dir.FS(), ".")
 		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isTrustedFile(dir, e.Name()) })
 		return err
@@ -109,8 +110,9 @@ func (c copies) pathOf(name string) string {
 	return path
 }
 
-// remove durably deletes a copy or a journal file, if it exists. A failure to delete it from the legacy directory is
-// ignored, because an agent may write only to its own directory.
+// remove durably deletes a saved copy or a journal file, if it exists. It also tries to delete the file from the directory
+// that earlier releases used. A failure there is ignored, because an agent can write only to its configured copies
+// directory.
 func (c copies) remove(name string) error {
 	err := os.Remove(filepath.Join(c.dir, name))
 	if err == nil {

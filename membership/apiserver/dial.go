@@ -61,7 +61,8 @@ func (d *dialer) ask(ctx context.Context, client *clientv3.Client) (Server, erro
 		Learner: status.IsLearner, Leader: status.Leader != 0, Revision: status.Header.GetRevision(),
 	}
 	if answer.Learner || !answer.Leader {
-		return answer, nil // a read would fail, with a less useful error
+		// Skip the test read below. It would fail on such a server, and its error would say less than the status does.
+		return answer, nil
 	}
 
 	// Read the same key as the apiserver's own health check.
@@ -103,8 +104,9 @@ func (d *dialer) config() (etcdclient.Config, error) {
 	return etcdclient.Config{CACert: ca, Cert: cert, Key: key, DialTimeout: d.timeout, CommandTimeout: d.timeout}, nil
 }
 
-// withoutKind strips an error of its kind, such as [fail.ErrUsage], and keeps its text and hint. The mistake is in the
-// apiserver's file, and a usage error would wrongly point the user to etcdha's command line.
+// withoutKind returns an error with the same text and hint as err, but that no longer matches a category such as
+// [fail.ErrUsage]. It is used for mistakes in the apiserver's configuration file, where a usage error would wrongly point
+// the user to etcdha's command line.
 func withoutKind(err error) error {
 	if err == nil {
 		return nil

@@ -20,8 +20,8 @@ import (
 // cluster that was replaced.
 var ErrOtherCluster = errors.New("another cluster answers")
 
-// endpointRequests is the number of requests sent to an address that may be a load balancer. It is enough to reach
-// every apiserver of two control planes with three hosts each.
+// endpointRequests is the number of requests sent to an address that may be a load balancer. Six requests reach every
+// backend even if the load balancer points to two control planes, each with three apiservers.
 const endpointRequests = 6
 
 // CheckEndpoint verifies that the cluster's controlPlaneEndpoint leads to the same cluster as the local apiserver. The last
@@ -92,7 +92,8 @@ func ServedRevision(ctx context.Context, kubeconfig string) int64 {
 // OpenOwnKube is like [OpenKube], but connects to the local apiserver instead of the kubeconfig's server. The second argument is
 // the address that [OwnAddress] returns.
 func OpenOwnKube(kubeconfig, own string) (*KubeClient, error) {
-	return openKubeAt(kubeconfig, own, "kubernetes") // the certificate may lack the loopback address
+	// Verify the server's certificate for the name "kubernetes", because it may not be valid for the loopback address.
+	return openKubeAt(kubeconfig, own, "kubernetes")
 }
 
 // openKubeAt returns a client that connects to address instead of the kubeconfig's server. serverName may be empty.

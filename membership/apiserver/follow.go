@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// DefaultPeriod is the default interval between membership checks. The agent drops a withdrawn member from the server list after
-	// two checks, so the interval determines how long the operator waits.
+	// DefaultPeriod is the default interval between membership checks. The agent needs two checks to drop a member that is
+	// marked for removal from the server list. The interval therefore determines how long an operator waits to remove a
+	// member.
 	DefaultPeriod = 10 * time.Second
 
 	// DefaultSettle is how long, by default, a new server list must be stable before it is applied. It is longer than
@@ -176,13 +177,13 @@ func (f *Follower) check(ctx context.Context) error {
 	return c.act(ctx)
 }
 
-// abandonCheck records that a check ended without a usable view of the membership, and returns err. The waiting period
-// for a pending change starts over.
+// abandonCheck records that a check could not determine the cluster's members, and returns err. If a new server list was
+// waiting to be applied, its waiting period starts over.
 func (f *Follower) abandonCheck(err error) error {
 	f.pending = pending{}
 	f.metrics.pending.Set(0)
 	f.metrics.inStep.Set(0)
-	f.metrics.refused.Set(0) // no list is chosen, so none can be refused
+	f.metrics.refused.Set(0) // the check chose no server list, so it refused none
 	return err
 }
 
@@ -268,10 +269,12 @@ func (c *checkRun) wish(m *Membership) Wish {
 // choose returns the server list that the given membership requires.
 func (c *checkRun) choose(m *Membership) (Choice, error) { return Choose(c.wish(m)) }
 
-// act rewires the apiserver if a change is due. Otherwise it reports which servers the apiserver uses.
+// act changes the apiserver's server list if a change is due. Otherwise it reports in etcd which servers the apiserver
+// uses.
 //
-// It never does both in one check, so every rewiring after a report is based on a newer member list. Operators rely on this: once
-// a report has confirmed a withdrawal, the apiserver does not start using the withdrawn member.
+// One check never does both. So a change that follows a report is always based on a newer member list than the report was.
+// Operators rely on this order: once a report has confirmed that the apiserver does not use a member marked for removal,
+// the apiserver does not start using that member.
 func (c *checkRun) act(ctx context.Context) error {
 	choice, refused := c.choose(c.members)
 	c.metrics.refused.Set(boolToFloat(refused != nil))
@@ -289,8 +292,9 @@ func (c *checkRun) act(ctx context.Context) error {
 		return errors.Join(withStage("choose the servers", refused), c.confirm(ctx))
 	}
 
-	// While a command is changing the membership, keep restarting the waiting period, because more changes may follow. A list that
-	// drops a withdrawn member does not wait for the command to end.
+	// While an etcdha command is changing the membership, more changes may follow. So restart the period for which the new
+	// server list must be stable. The exception is a new list that drops a member marked for removal: that list is applied
+	// while the command still runs.
 	if c.members.IsChanging && !c.pending.withdrawn {
 		c.pending.since = c.Now()
 	}

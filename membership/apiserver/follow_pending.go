@@ -35,9 +35,9 @@ func (p pending) next(now time.Time, servers []string, inStep, withdrawn bool) p
 // exists reports whether a new list is waiting to be applied.
 func (p pending) exists() bool { return p.checks > 0 }
 
-// withdrawalChecks is the number of consecutive checks that must agree before a withdrawn member is dropped. The withdrawal
-// itself needs no second check, because it is an operator's decision. The second check confirms that the rest of the new list is
-// stable.
+// withdrawalChecks is how many consecutive checks must choose the same new server list, if that list drops a member that
+// is marked for removal. One check would be enough to trust the mark, because the mark is an operator's decision. The
+// second check confirms that the other servers in the new list are stable.
 const withdrawalChecks = 2
 
 // isDue reports whether the pending list has been stable for long enough to be applied.

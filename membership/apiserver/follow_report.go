@@ -21,7 +21,8 @@ func (c *checkRun) confirm(ctx context.Context) error {
 	report, err := c.report()
 	if err != nil {
 		if c.pending.exists() {
-			return nil // the pending change will drop the unknown server
+			// A server in the list belongs to no member, but a new list without that server is about to be applied.
+			return nil
 		}
 		return withStage("find the etcd member for each URL in --etcd-servers", err)
 	}
@@ -126,8 +127,9 @@ func isOutdated(last, r Report) bool {
 	return !reflect.DeepEqual(r, last) || since >= reportRenewal
 }
 
-// NewReport builds the report for the apiserver configured in f. It uses w to map server URLs to members. The last argument is
-// the result of [Announced]. The caller adds the host and time, and writes the report only after [Site.Serving] has succeeded.
+// NewReport builds the report for the apiserver configured in f. It uses w to map server URLs to members. The announced
+// argument is the result of [Announced]. The caller must fill in the report's host and time, and may store the report in
+// etcd only after [Site.Serving] has succeeded.
 //
 // NewReport fails if a server belongs to no member, because it is then unknown which members the apiserver uses.
 func NewReport(f *etcdservers.File, m *Membership, w Wish, announced []string) (Report, error) {
@@ -148,7 +150,9 @@ func NewReport(f *etcdservers.File, m *Membership, w Wish, announced []string) (
 	}
 
 	for _, server := range overrides(f) {
-		if owner := t.knownMember(server); owner != nil { // most override servers belong to another etcd cluster
+		// Servers in --etcd-servers-overrides usually belong to another etcd cluster, so an unknown server is not an
+		// error.
+		if owner := t.knownMember(server); owner != nil {
 			r.Members = append(r.Members, owner.ID)
 		}
 	}
@@ -178,8 +182,9 @@ type listTopology struct {
 	topology Topology
 }
 
-// detectTopology determines the topology of the file's server list. A list that this agent wrote keeps the topology
-// that the agent chose, even across agent restarts. For any other list, the topology is inferred from the URLs.
+// detectTopology determines whether the server list in the apiserver's file is stacked or external. If this agent wrote
+// the list, the topology that it chose then still applies, even after the agent has restarted. For any other list, the
+// topology is inferred from the URLs.
 func (c *checkRun) detectTopology(ctx context.Context) error {
 	if c.list.topology != "" && SameServers(c.list.servers, c.file.Servers) {
 		return nil

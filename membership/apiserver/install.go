@@ -13,7 +13,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// Agent describes an agent to install on a host.
+// Agent describes how to install the command "etcdha apiserver follow" as a service on a host.
 type Agent struct {
 	FS   fs.FS             // the host's root file system
 	File *etcdservers.File // the file that the agent keeps up to date
@@ -52,7 +52,8 @@ func (a *Agent) check() error {
 func (a *Agent) command(name string) []string {
 	line := []string{name, "apiserver", "follow", "--file=" + a.Follow, "--copies=" + a.Copies, "--listen=" + a.Listen}
 	if a.Timeout != 0 {
-		line = append(line, "--timeout="+a.Timeout.String()) // older images know --wait only as --timeout
+		// Pass --timeout, because older etcdha images do not know the flag's newer name, --wait.
+		line = append(line, "--timeout="+a.Timeout.String())
 	}
 	if a.Kubeconfig != "" {
 		line = append(line, "--kubeconfig="+a.Kubeconfig)

@@ -51,8 +51,8 @@ func (a *Agent) Unit() ([]byte, error) {
 // unitText is the format string for the agent's unit. Its arguments are the command, the setting that creates the
 // copies directory, the stop timeout in seconds, the writable directories and the capabilities.
 //
-// The unit omits ProtectProc=, because the agent inspects other processes. systemd's socket remains usable although
-// /run is read-only.
+// The unit omits ProtectProc=, because the agent inspects other processes. The unit makes /run read-only, but the agent
+// can still talk to systemd through the socket there.
 const unitText = `# Keeps the etcd servers of the kube-apiserver on this host in step with the members of etcd.
 [Unit]
 Description=etcdha agent for the etcd servers of kube-apiserver

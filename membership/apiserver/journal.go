@@ -43,16 +43,18 @@ const (
 // journalPath returns the path of the journal file.
 func (c copies) journalPath() string { return filepath.Join(c.dir, c.prefix()+"change.json") }
 
-// finishedPath returns the path of a marker file. If the journal of a finished change cannot be deleted, the marker
-// holds that journal's SHA-256.
+// finishedPath returns the path of the marker file that declares a journal obsolete. The marker is written if a change has
+// finished but its journal file cannot be deleted. It contains the SHA-256 of that journal.
 func (c copies) finishedPath() string { return filepath.Join(c.dir, c.prefix()+"finished") }
 
-// lockPath returns the path of the local lock file. It prefers an existing lock file from an earlier release, because that file
-// holds the name under which a killed process may still own the lock in etcd. Only the same name can take that lock over.
+// lockPath returns the path of the local lock file. The file contains the owner name under which this host takes the lock
+// in etcd. If an earlier release has left a lock file, lockPath prefers that file. A killed process of that release may
+// still hold the lock in etcd, and only a process with the same owner name can take the lock over.
 func (c copies) lockPath() string {
 	name := c.prefix() + "owner"
 	isLegacy := false
-	_ = c.withLegacyDir(func(dir *os.Root) error { // most hosts have no legacy directory
+	// Ignore the error, because the directory that earlier releases used does not exist on most hosts.
+	_ = c.withLegacyDir(func(dir *os.Root) error {
 		isLegacy = isTrustedFile(dir, name) && unix.Access(filepath.Join(legacyCopies, name), unix.W_OK) == nil
 		return nil
 	})
@@ -83,7 +85,7 @@ func (c copies) readJournal() ([]byte, error) {
 		return nil, err
 	}
 
-	finished, _ := c.readFile(filepath.Base(c.finishedPath())) // the marker file rarely exists
+	finished, _ := c.readFile(filepath.Base(c.finishedPath())) // ignore the error: this file rarely exists
 	if string(finished) == sum(data) {
 		return nil, fs.ErrNotExist
 	}

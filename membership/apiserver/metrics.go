@@ -10,7 +10,7 @@ import (
 // Values of the label "result" of etcdha_apiserver_rewires_total.
 const (
 	resultDone   = "done"
-	resultFailed = "failed" // the old list is still in place, unless the log says otherwise
+	resultFailed = "failed" // the apiserver still has its old server list, unless the agent's log says otherwise
 )
 
 // metrics holds one follower's Prometheus metrics, in a separate registry.

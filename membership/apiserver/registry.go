@@ -36,7 +36,8 @@ type Report struct {
 	Agent bool      `json:"agent"` // an agent keeps the server list up to date
 	At    time.Time `json:"at"`
 
-	// Revision is the etcd revision at which the members were read. The host has seen all withdrawals up to this revision.
+	// Revision is the etcd revision at which the reporting host read the member list. That host knows of every member that
+	// was marked for removal up to this revision.
 	Revision int64 `json:"revision"`
 }
 
@@ -46,8 +47,8 @@ func (r *Report) Followed(now time.Time) bool { return r.Agent && now.Sub(r.At) 
 // agentStale is the report age at which an agent is considered stopped. It allows for one missed renewal.
 const agentStale = 2 * reportRenewal
 
-// Endpoint describes an apiserver. The information comes from the Endpoints object default/kubernetes, from the host's
-// report, or from both.
+// Endpoint describes an apiserver. The information comes from the Kubernetes Endpoints object default/kubernetes, from the
+// [Report] that the apiserver's host has stored in etcd, or from both.
 type Endpoint struct {
 	Address string // IP address; empty if the apiserver is known only from its report
 	Port    int    // 0 if unknown
@@ -112,12 +113,12 @@ type Registry interface {
 	Kubernetes(ctx context.Context) (bool, error)
 }
 
-// Unconfirmed returns the apiservers that have not yet confirmed that they no longer use a withdrawn member. Reports from before
-// the withdrawal are not confirmations. The last argument lists the hostnames or addresses of apiservers that need not confirm.
-// Unconfirmed has no side effects.
+// Unconfirmed returns the apiservers that may still use a member that is marked for removal. An apiserver confirms that it
+// has stopped using the member through a [Report]; reports older than the mark do not count. The excused argument lists
+// the hostnames or addresses of apiservers that need not confirm. Unconfirmed has no side effects.
 //
-// An apiserver with a report must confirm even if default/kubernetes does not list it. It may be restarting, or its
-// host may be down, and it would come back with its old server list.
+// An apiserver with a report stored in etcd must confirm, even if the Endpoints object default/kubernetes does not list
+// it. The apiserver may be restarting, or its host may be down, and it would come back with its old server list.
 func Unconfirmed(endpoints []Endpoint, clusterID uint64, mark Withdrawal, excused []string) []Endpoint {
 	var out []Endpoint
 	for _, e := range endpoints {

@@ -61,7 +61,7 @@ type mark struct {
 	Since time.Time `json:"since"`
 }
 
-// Withdraw implements [Registry]. All marks get the same revision.
+// Withdraw implements [Registry]. It writes all removal marks in one transaction, so they get the same etcd revision.
 func (r *EtcdRegistry) Withdraw(ctx context.Context, marks ...Withdrawal) error {
 	if len(marks) == 0 {
 		return nil

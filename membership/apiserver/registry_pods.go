@@ -22,7 +22,8 @@ const podsPrefix = "pods/kube-system/kube-apiserver-"
 // nodesPrefix is the key prefix of Node objects.
 const nodesPrefix = "minions/"
 
-// addPods supplements the endpoints with reports derived from the apiservers' pods. A pod is used in these cases:
+// addPods derives a report from each apiserver's pod, and adds it to the endpoints. Normally, the apiserver's host stores
+// such a report in etcd itself. The pod is used only in these cases:
 //   - The host has no report, or only a report from another cluster.
 //   - The host has no agent, and the pod has the same server list as the host's last report.
 //
@@ -81,7 +82,8 @@ func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
 
 // isNodeDeleted reports whether a Node is known to be deleted. A deleted Node's pods remain for about a minute.
 func (r *EtcdRegistry) isNodeDeleted(ctx context.Context, name string) (isDeleted bool) {
-	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error { // the etcd user may lack permission to read Nodes
+	// Ignore the error, because the etcd user may lack permission to read Nodes.
+	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error {
 		found, err := kv.Get(ctx, r.prefix+nodesPrefix+name, clientv3.WithCountOnly())
 		isDeleted = err == nil && found.Count == 0
 		return err

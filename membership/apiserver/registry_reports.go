@@ -74,8 +74,8 @@ func withReports(registered []Endpoint, reports []Report, cluster uint64) []Endp
 	return out
 }
 
-// assignReports assigns reports to the apiservers that share an address. The pairing is arbitrary, which is harmless
-// because every report appears in the result.
+// assignReports assigns reports to apiservers that share an address. It is unknown which report belongs to which of them,
+// so they are paired in the given order. A wrong pairing is harmless, because every report appears in the result.
 func assignReports(shared []Endpoint, reports []*Report) []Endpoint {
 	var out []Endpoint
 	for i := range max(len(shared), len(reports)) {
@@ -104,7 +104,8 @@ func clusterRank(r Report, cluster uint64) int {
 	return 1
 }
 
-// isRecent reports whether r was written so shortly before the newest report that the agent of r may still be running.
+// isRecent reports whether the agent that wrote r may still be running. It assumes so if r comes from the same cluster as
+// the newest report, and is less than agentStale older than that report.
 func isRecent(r, newest Report) bool {
 	return r.ClusterID == newest.ClusterID && newest.At.Sub(r.At) < agentStale
 }

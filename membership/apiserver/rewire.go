@@ -82,15 +82,17 @@ func (noReporter) Doing(string)   {}
 func (noReporter) Waiting(string) {}
 func (noReporter) Done(string)    {}
 
-// ErrChanged means that the file was modified after it was read for approval of the new server list.
+// ErrChanged means that the apiserver's configuration file was modified after the caller read it. The new server list was
+// approved on the basis of the earlier content.
 var ErrChanged = errors.New("the file has changed since it was read")
 
 // ErrTakenBack marks a failure that occurred after the file was written and caused a rollback. The rollback itself may
 // have failed too. The apiserver may have restarted.
 var ErrTakenBack = errors.New("the change was rolled back")
 
-// Rewire writes a new server list to the file, and waits until a new apiserver process with that list is ready. f is
-// the file as it was approved. If the file has changed since, Rewire returns [ErrChanged].
+// Rewire writes a new server list to the apiserver's configuration file, and waits until a new apiserver process with that
+// list is ready. The argument f holds the file's content at the time when the change was approved. If the file has changed
+// since, Rewire returns [ErrChanged].
 //
 // If the file already lists the same servers in any order, Rewire changes nothing. It returns [ErrOldList] if the
 // apiserver has not been restarted with that list. For a kubeadm configuration, which no running process reads, Rewire
@@ -112,7 +114,8 @@ func (s *Site) Rewire(ctx context.Context, f *etcdservers.File, servers []string
 	if err := c.resume(ctx); err != nil {
 		return fmt.Errorf("cannot resume an earlier change that was interrupted: %w", err)
 	}
-	c.Restart = s.Restart // the resume method may have set c.Restart to s.Revive
+	// Reset the restart function, because c.resume may have replaced it with s.Revive.
+	c.Restart = s.Restart
 
 	if SameServers(f.Servers, servers) {
 		return c.checkRestarted(ctx)
@@ -156,8 +159,9 @@ func (s *Site) Try(ctx context.Context, f *etcdservers.File, servers []string) e
 	return c.checkSafe(ctx)
 }
 
-// Interrupted reports whether there is an unfinished Rewire for [Site.Resume] to handle. That Rewire was killed or is
-// still running. Interrupted also returns the old server list, because all servers in the new list may be gone.
+// Interrupted reports whether a call of Rewire has left an unfinished change for [Site.Resume] to handle. The process that
+// made the call was killed or is still running. Interrupted also returns the server list from before the change. The
+// caller may need that list to reach etcd, because all servers in the new list may be gone.
 func (s *Site) Interrupted(f *etcdservers.File) (before []string, left bool, err error) {
 	c, err := s.prepare(f)
 	if err != nil {

@@ -150,7 +150,8 @@ func (c *rewrite) execute(ctx context.Context) error {
 		return errors.Join(cause, c.cleanUp())
 	}
 
-	if lost := c.lock.Held(0); lost != nil { // roll back even if the lock was lost
+	// A lost lock is only added to the error. The rollback happens anyway.
+	if lost := c.lock.Held(0); lost != nil {
 		cause = fmt.Errorf("%w; also, %w. Without the lock, another apiserver may restart at the same time as this one", cause, lost)
 	}
 	if err := c.rollBack(ctx); err != nil {

@@ -20,7 +20,7 @@ type answer struct {
 	server string
 	Server
 	err      error
-	isBehind bool // the server lacks a revision that some server reported earlier
+	isBehind bool // the server's revision is lower than one that any server reported earlier
 }
 
 // answers holds the query results for all servers in the new and the current list.
@@ -29,8 +29,9 @@ type answers struct {
 	all       []answer
 }
 
-// unverifiedNote returns a warning if no server in the current list responds, and "" otherwise. Without a response, it
-// is unknown whether both lists belong to the same cluster. This is normal after a disaster.
+// unverifiedNote returns a warning if none of the apiserver's current etcd servers responds, and "" otherwise. Without a
+// response, etcdha cannot verify that the current and the new servers belong to the same cluster. It is normal after a
+// disaster that no current server responds.
 func (a answers) unverifiedNote(present []string) string {
 	if slices.ContainsFunc(a.all, func(a answer) bool { return a.err == nil && containsServer(present, a.server) }) {
 		return ""
@@ -129,8 +130,9 @@ func (c *rewrite) checkServers(ctx context.Context) (answers, error) {
 	return found, found.checkNotEmpty(c.file.Servers)
 }
 
-// checkNotEmpty refuses to switch to an empty etcd if no current server responds for comparison. With an empty etcd,
-// Kubernetes would terminate all pods.
+// checkNotEmpty refuses to switch the apiserver to an empty etcd, because Kubernetes would then terminate all pods. The
+// check applies only if none of the apiserver's current servers responds, so that the new servers cannot be compared with
+// them.
 func (a answers) checkNotEmpty(present []string) error {
 	i := slices.IndexFunc(a.all, func(a answer) bool { return a.IsEmpty })
 	if i < 0 || a.unverifiedNote(present) == "" {
@@ -140,8 +142,9 @@ func (a answers) checkNotEmpty(present []string) error {
 		"restore the data there first: docs/restore.md\nif you do want an empty cluster, run etcdha apiserver rewire with --offline")
 }
 
-// askAll queries all distinct servers concurrently. It flags each server whose revision is lower than a revision seen
-// in an earlier call. A quorum read includes all earlier writes, so such a server must have a different history.
+// askAll queries all distinct servers concurrently. It sets isBehind for each server whose revision is lower than a
+// revision seen in an earlier call of askAll. Such a server cannot just be lagging, because the query is a quorum read,
+// which reflects all earlier writes. The server must have a different history.
 func (c *rewrite) askAll(ctx context.Context, servers []string) []answer {
 	var answers []answer
 	for _, s := range servers {
@@ -207,7 +210,8 @@ func checkSameHistory(all []answer) error {
 // checkOthers refuses to restart the local apiserver if it is the only ready apiserver among several. It also refuses
 // if the local apiserver's process or readiness cannot be observed, because the restart could not be confirmed.
 //
-// If the local apiserver is not ready, checkOthers arranges for [Site.Revive] to restart it instead of kubelet.
+// Without a Restart function, kubelet normally restarts the apiserver. If the local apiserver is not ready, checkOthers
+// does not rely on kubelet, and uses [Site.Revive] as the Restart function.
 func (c *rewrite) checkOthers(ctx context.Context) error {
 	ownErr := c.probeOwn(ctx)
 	switch {

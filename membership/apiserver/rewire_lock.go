@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// LockTTL is how long the lock lasts after its holder dies. It covers a whole restart. If the holder was killed after writing
-	// the file, its apiserver looks ready but is about to restart. No other apiserver may restart until that restart has finished.
+	// LockTTL is how long the lock lasts after its holder dies. It is long enough for a whole apiserver restart. If the
+	// holder is killed just after editing the apiserver's configuration file, that apiserver still looks ready but is
+	// about to restart. No other apiserver may restart until that restart has finished.
 	LockTTL = DefaultTimeout + restartGrace
 
 	// releaseTimeout limits the attempt to release a lock. An unreleased lock expires by itself.
@@ -97,10 +98,11 @@ func (c *rewrite) takeLocalLock(ctx context.Context) (lockFile *os.File, owner s
 	return f, owner, nil
 }
 
-// ownerName returns the lock owner's name, which combines the random ID in the lock file with the hostname. Both parts
-// are needed: two hosts can share a hostname, and cloned virtual machines share the file.
+// ownerName returns the name under which this host holds the lock in etcd. The name combines the hostname with the random
+// ID in the local lock file f. Both parts are needed: two hosts can share a hostname, and cloned virtual machines have the
+// same ID.
 //
-// Earlier releases omitted the hostname. Their locks cannot be attributed to a host, and have to expire.
+// Earlier releases used the ID alone. A lock with such a name cannot be attributed to a host, so it has to expire.
 func ownerName(hostname string, f *os.File) (string, error) {
 	name, err := readOrCreateID(f)
 	return name + "@" + hostname, err

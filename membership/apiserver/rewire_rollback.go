@@ -13,8 +13,9 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// rollBack restores the old file and waits until kube-apiserver is ready with it, even if ctx is done. Once the old
-// file is back, the journal is deleted whether or not the apiserver becomes ready, because etcdha can do nothing more.
+// rollBack restores the old file and waits until kube-apiserver is ready with it, even if ctx is done. After restoring the
+// file, it deletes the journal that records the unfinished change. It does so even if the apiserver does not become ready,
+// because a later call could do nothing more.
 func (c *rewrite) rollBack(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	c.Reporter.Doing("restore the old file")
@@ -65,9 +66,9 @@ func (c *rewrite) restoreFile() error {
 	return replace(c.path, old)
 }
 
-// finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If a restart was requested
-// earlier, finishRollback requests another, even if the apiserver runs with the old list. The earlier restart may still be
-// pending, and may start the apiserver with the new list.
+// finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If the failed change
+// has already requested a restart, that restart may still be pending, and may start the apiserver with the new server
+// list. finishRollback then requests another restart, even if the apiserver currently runs with the old list.
 func (c *rewrite) finishRollback(ctx context.Context) error {
 	g := goal{servers: c.record.From, old: c.record.Processes, acceptOldAfter: c.Now().Add(restartGrace)}
 
@@ -138,7 +139,9 @@ func (c *rewrite) resume(ctx context.Context) error {
 		}
 		return c.finishRollback(ctx)
 	}
-	return c.cleanUp() // nothing was written yet, or somebody else has changed the file since
+	// Either the interrupted change never wrote the file, or somebody else has changed the file since. There is nothing to
+	// undo.
+	return c.cleanUp()
 }
 
 // complete finishes an interrupted change whose new file is already in place. It rolls back if the apiserver does not
@@ -147,7 +150,7 @@ func (c *rewrite) complete(ctx context.Context) error {
 	var err error
 	if _, all := c.runsWith(ctx, c.record.To); (c.Restart != nil || c.Revive != nil) && !all {
 		if err := c.checkOthers(ctx); err != nil {
-			return err // keep the journal, so that a later call tries again
+			return err // keep the journal file, so that a later call retries the interrupted change
 		}
 		err = c.restart(ctx)
 	}
@@ -172,9 +175,9 @@ func (c *rewrite) checkAndRollBack(ctx context.Context) error {
 	return c.rollBack(ctx)
 }
 
-// checkRestart returns an error unless it is safe to restart the apiserver with the given old servers. If none of them
-// responds, a rollback is useless. checkRestart then deletes the journal, which would otherwise block all further
-// changes.
+// checkRestart returns an error unless it is safe to restart the apiserver with the servers that it used before the
+// change. If none of these servers responds, a rollback is useless. checkRestart then also deletes the journal file,
+// because that record of an unfinished change would block all further changes.
 func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 	answers := c.askAll(ctx, servers)
 	if err := ctx.Err(); err != nil {

@@ -24,8 +24,9 @@ type goal struct {
 	// old lists the processes that ran before the change and must exit.
 	old []identity
 
-	// acceptOldAfter is the time after which an old process with the right servers is accepted. The zero value means never. A
-	// rollback needs this: if the file was restored before kubelet noticed the change, kubelet never restarts the process.
+	// acceptOldAfter is the time after which a process from before the change is accepted, provided that it uses the
+	// wanted servers. The zero value means never. A rollback sets this field, because kubelet never restarts the process
+	// if the old file was restored before kubelet noticed the change.
 	acceptOldAfter time.Time
 
 	allowSeveral bool // more than one process is accepted

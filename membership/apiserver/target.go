@@ -15,11 +15,11 @@ type Wish struct {
 	Members   []Member
 	Addresses []string // this host's addresses, excluding loopback
 
-	// Answers maps URLs in Current to the member IDs that the servers reported. It identifies servers whose URLs match
-	// no member, such as DNS aliases. If Answers is nil, such servers belong to no member.
+	// Answers maps a URL in Current to the member ID that the server at that URL reported. It is needed for URLs that are
+	// not among any member's client URLs, such as DNS aliases. If Answers is nil, such URLs belong to no member.
 	//
-	// A DNS name that did not respond is assumed to belong to an unhealthy member, unless there are more such names than unhealthy
-	// members.
+	// If such a URL has a DNS name and its server did not respond, the URL is assumed to belong to an unhealthy member.
+	// This assumption is not made if there are more such URLs than unhealthy members.
 	Answers map[string]uint64
 
 	// Secure is true if the apiserver has a client certificate or a CA for etcd. A secure apiserver uses only https://

@@ -35,15 +35,16 @@ func (t target) membersAt(server string) []*Member {
 		}
 	}
 
-	if names > len(down) { // at least one DNS name belongs to no member
+	// There are more unresponsive DNS names than members that are down, so at least one name belongs to no member.
+	if names > len(down) {
 		return nil
 	}
 	return down
 }
 
-// isUnresponsiveName reports whether a server has a DNS name and did not respond. Such a server stays in the list while
-// it may belong to a member that is down. Otherwise the apiserver would restart whenever a member goes down or comes
-// back.
+// isUnresponsiveName reports whether a server's URL has a DNS name and the server did not respond. Such a server may be a
+// member that is down, so it stays in the apiserver's server list while that is possible. Dropping it would restart the
+// apiserver whenever the member goes down or comes back.
 func (t target) isUnresponsiveName(server string) bool {
 	_, answered := t.Answers[server]
 	return t.Answers != nil && !answered && parseServer(server).hasDNSName()
@@ -118,8 +119,9 @@ func (t target) isLocal(m *Member) bool {
 		len(m.ClientURLs) > 0 && t.isSingleHost()
 }
 
-// isSingleHost reports whether the whole cluster runs on one host. It assumes so if all client URLs are loopback URLs, and no two
-// are equal. Members on different hosts would normally use the same port, so their loopback URLs would be equal.
+// isSingleHost reports whether the whole cluster runs on one host. It assumes so if all client URLs are loopback URLs, and
+// no two are equal. Members that share a host need different ports, whereas members on different hosts normally all use
+// the same port.
 func (t target) isSingleHost() bool {
 	var all []string
 	for _, m := range t.Members {
@@ -168,8 +170,8 @@ func (t target) whyUnusable(s server, m *Member) string {
 	return ""
 }
 
-// keptURL returns the URL to use for a server that stays in the list. The URL changes only when a stacked list becomes
-// external: the member's own address then replaces 127.0.0.1.
+// keptURL returns the URL to use for a server that stays in the list. Normally the URL is unchanged. But if the apiserver
+// switches from its local member (stacked) to all members (external), the local member's own address replaces 127.0.0.1.
 func (t target) keptURL(server string, at []*Member) string {
 	if t.currentTopology == Stacked && parseServer(server).isLoopback() && len(at) == 1 {
 		if own, reason := t.usableURL(at[0]); reason == "" {
@@ -210,7 +212,8 @@ func (t target) localMember() (m *Member, server string, err error) {
 		}
 	}
 
-	// Prefer eligible members. Any other local members are being added or removed.
+	// If this host has several members, prefer those that may appear in a server list. The others are being added or
+	// removed.
 	local := t.localMembers()
 	eligible := slices.DeleteFunc(slices.Clone(local), func(m *Member) bool { return whyIneligible(m) != "" })
 	if len(eligible) > 0 {

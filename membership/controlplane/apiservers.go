@@ -15,9 +15,10 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// maxMarkAge is the maximum age of a removal mark that a new command reuses. A mark asks the apiservers to stop using a
-// member. A recent mark comes from a run of the same command that was killed a moment ago. An older mark is written
-// again, because an apiserver may have resumed using the member, after a manual edit or with another disk.
+// maxMarkAge is how old a removal mark may be for a new command to reuse it. A removal mark is an etcd key that asks the
+// apiservers to stop using a member. A recent mark was left by an earlier run of the same command, which was killed a
+// moment ago. An older mark is written again, so that the apiservers must confirm again. An apiserver may have gone back
+// to using the member in the meantime, after a manual edit or a change of its host's disk.
 const maxMarkAge = 5 * time.Minute
 
 // Options are the options of [NewApiservers].
@@ -174,7 +175,8 @@ func (a *Apiservers) CheckExcused(ctx context.Context) error {
 
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil || len(endpoints) == 0 {
-		return nil // Withdraw reports an error or an empty list
+		// Skip the check. The Withdraw method tells the user if the apiservers cannot be read or if there are none.
+		return nil
 	}
 
 	var known []string
@@ -193,8 +195,9 @@ func (a *Apiservers) CheckExcused(ctx context.Context) error {
 	return nil
 }
 
-// Forget deletes the apiserver reports of the hosts in [Options.Excused], except for hosts that the default/kubernetes
-// Service still lists. An unlisted host has left permanently, and its report would block every later removal.
+// Forget deletes the reports that the hosts in [Options.Excused] have stored in etcd about their apiservers. It keeps a
+// report if the Service default/kubernetes still lists the host's apiserver. An excused host that is not listed there has
+// left permanently. Its outdated report would block every later removal of a member.
 func (a *Apiservers) Forget(ctx context.Context) {
 	if len(a.Excused) == 0 {
 		return

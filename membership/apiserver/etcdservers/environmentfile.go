@@ -48,8 +48,9 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 // otherLanguage matches the extensions of other file formats that also have NAME=VALUE lines.
 var otherLanguage = regexp.MustCompile(`\.(sh|tf|tfvars|toml|ini|hcl|py)$`)
 
-// checkIsEnvironmentFile refuses a file that has another format's extension, or a line that is not an assignment.
-// systemd ignores such lines, but they suggest that a file read without its unit is not an environment file.
+// checkIsEnvironmentFile returns an error if a file's extension belongs to another format, or if a line is not an
+// assignment. systemd would ignore such a line. But here no unit confirms that the file is an environment file, and the
+// line suggests that it is not.
 func checkIsEnvironmentFile(src *source) error {
 	line := 0
 	all, stray := systemdunit.Assignments(src.data)

@@ -213,7 +213,8 @@ func (c *configuration) replacements(servers []string) []replacement {
 // quoteEscaper escapes text for use in a double-quoted YAML or JSON string.
 var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`)
 
-// replacementsIn returns one edit for each group of c.copies consecutive server lists in text.
+// replacementsIn returns the possible edits that change the server list in text. The list occurs c.copies times in the
+// configuration, so each edit changes that many consecutive occurrences together.
 func (c *configuration) replacementsIn(text string, servers []string) []replacement {
 	var all []replacement
 	lists := findLists(text, c.servers)

@@ -12,7 +12,8 @@ import (
 // of its text is replaced in turn, and the file is decoded again. The occurrence is correct if the reader now sees the
 // new list. This rules out the same text in a comment or in another flag.
 
-// replacement is a text edit. old is the text as a reader decodes it, and new is the text to write instead.
+// replacement is a text edit. The field old holds the text to replace, in its parsed form. The field new holds the text to
+// write instead.
 type replacement struct{ old, new string }
 
 // candidate is a file that may contain the server list.
@@ -49,8 +50,8 @@ func (f *File) locate(decode func(source) (*File, error)) {
 
 // setLocation records the file and byte offset of the server list.
 //
-// The last argument is the same configuration as f, but with a different server list. If an environment variable
-// differs between the two, that variable holds the list.
+// The argument named changed is f's configuration, parsed again after an edit of the server list. If an environment
+// variable has different values in f and in changed, that variable holds the list.
 func (f *File) setLocation(h candidate, at int, changed *File) {
 	f.candidate = h
 	f.offset = at

@@ -19,8 +19,9 @@ const urlChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789
 // Split splits the value of --etcd-servers at its commas. It drops empty items and white space around the URLs, so that
 // a list with such mistakes can be shown and repaired.
 //
-// kube-apiserver differs, because it reads the value as a line of CSV. It keeps white space, which makes the server
-// unreachable, and it removes quotes. Split keeps quotes: no list needs them, and a list with quotes is refused.
+// kube-apiserver itself parses the value as a line of CSV, which differs in two ways. First, kube-apiserver keeps the
+// white space, and so cannot reach the affected server. Second, it removes quotes, whereas Split keeps them. No list needs
+// quotes, and this package refuses a list that has them.
 func Split(value string) []string {
 	var servers []string
 	for server := range strings.SplitSeq(value, ",") {

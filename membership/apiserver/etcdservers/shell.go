@@ -124,7 +124,8 @@ func (w *shellWord) read(parts []syntax.WordPart, quoted bool) error {
 	return nil
 }
 
-// checkQuotes refuses quotes with a dollar sign before them.
+// checkQuotes rejects the shell quoting forms $'...' and $"...". The argument says whether a dollar sign precedes the
+// quote.
 func checkQuotes(dollar bool) error {
 	if dollar {
 		return errors.New(`the quotes $'...' and $"..." are not supported`)

@@ -121,7 +121,8 @@ func (s service) readCommand(c systemdunit.Command) (*File, error) {
 		mounts: containerMounts(wrapper), replacements: flagReplacements(value), variables: s.vars.Certain(), candidates: s.candidates(),
 	}
 
-	if !strings.HasSuffix(s.Name, "@.service") { // the running instance of a systemd template unit is unknown
+	// Leave Unit empty for a systemd template (NAME@.service), because the name of its running instance is unknown.
+	if !strings.HasSuffix(s.Name, "@.service") {
 		f.Unit = s.Name
 	}
 	if name, err := syntax.Quote(f.Unit, syntax.LangPOSIX); err == nil && f.Unit != "" {
@@ -144,8 +145,8 @@ func (s service) candidates() []candidate {
 	return all
 }
 
-// check refuses a server list that cannot be determined or contains anything other than URLs. If the list appears
-// literally in a file, the refusal points to that line.
+// check returns an error if the server list is unknown until the service starts, or contains anything other than URLs. If
+// one of the candidate files contains the list literally, the error names that file and line.
 func (s service) check(c systemdunit.Command, candidates []candidate, value string) error {
 	src := sourceOf(c.File)
 	line := c.Line
@@ -167,7 +168,8 @@ func (s service) check(c systemdunit.Command, candidates []candidate, value stri
 func splitWrapper(all []string) (wrapper, args []string, ok bool) {
 	flag := slices.IndexFunc(all, hasFlag)
 
-	// Start with the program name, because a later argument, such as a log directory, may also be named kube-apiserver.
+	// First check whether the command itself is kube-apiserver. The search below could mistake an argument for the
+	// program, such as a log directory named kube-apiserver.
 	if flag >= 0 && runsAPIServer(all) {
 		return nil, all, true
 	}
