@@ -126,7 +126,8 @@ func (e *entry) keysIn(dir string) []string {
 // ErrForeign means that the search for backups was abandoned because the store has too many unrelated objects.
 var ErrForeign = errors.New("found many unrelated objects in the store, but no backups")
 
-// maxForeign is the number of consecutive unrelated objects after which a search gives up. It equals ten S3 list requests.
+// maxForeign is the number of consecutive objects from other programs after which a search for backups gives up. Listing
+// that many objects takes ten S3 requests.
 const maxForeign = 10_000
 
 // isEtcdhaKey reports whether an object key belongs to a backup, a change log or a job. parts is the key split at slashes.

@@ -214,7 +214,9 @@ func (c *Catalog) copyManifest(ctx context.Context, b *Backup, to *Catalog, mani
 func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 	key := path.Join(b.prefix, b.Stored.Name)
 	if store, ok := c.Store.(storage.Ranger); ok && store.ReadRange(ctx, key, make([]byte, 1), 0) == nil {
-		return nil // avoids Open, which would start a billed download
+		// The data exists. Reading one byte has shown this without calling Open, which would start a download that the
+		// provider bills for.
+		return nil
 	}
 
 	data, err := c.Store.Open(ctx, key)

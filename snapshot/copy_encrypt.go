@@ -52,7 +52,10 @@ func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, man
 	m := *b.Manifest
 	m.Encryption = &Encryption{Format: encryptionFormat, Recipients: o.Recipients.Fingerprints()}
 	m.Files = nil
-	m.Installation = nil // the installation archive is still encrypted to the old recovery key
+
+	// Leave the daemon's configuration and secrets out of the copy. They are encrypted to the old recovery key, and are not
+	// re-encrypted.
+	m.Installation = nil
 	copied := &Backup{Manifest: &m, prefix: b.prefix}
 
 	if err := c.encryptData(ctx, b, to, copied, o.Recipients); err != nil {
@@ -92,8 +95,9 @@ func (c *Catalog) removePlain(ctx context.Context, b *Backup) error {
 	return nil
 }
 
-// keyForCopy returns the key that signs the manifest of the copy, after verifying the original signature. It returns
-// nil for an unsigned backup, because only the creator of a backup can vouch for it.
+// keyForCopy verifies the signature of the original backup, and returns the key with which to sign the copy's manifest. If
+// the original is unsigned, it returns nil and the copy stays unsigned: a signature vouches for a backup, and only the
+// backup's creator can do that.
 func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, key ed25519.PrivateKey) (ed25519.PrivateKey, error) {
 	signature, err := c.readSmall(ctx, path.Join(b.prefix, signatureName))
 	switch {
@@ -133,7 +137,9 @@ func (c *Catalog) encryptData(ctx context.Context, b *Backup, to *Catalog, copie
 	copied.Stored = StoredObject{Name: dataName(copied.format())}
 	err = to.Store.Put(ctx, path.Join(copied.prefix, copied.Stored.Name), sealed)
 	switch {
-	case errors.Is(err, storage.ErrExist): // the copy cannot resume, because each encryption yields different bytes
+	case errors.Is(err, storage.ErrExist):
+		// An earlier attempt has left this object behind. The object cannot be checked and reused, because encrypting the
+		// same data again yields different bytes.
 		return to.withLeftoverHint(err)
 	case errors.Is(err, seal.ErrNoIdentity):
 		return withIdentityHint(b, err)

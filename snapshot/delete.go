@@ -57,9 +57,9 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	}
 
 	others := *p.catalog
-	// Search other lineages for a replacement only if b is dated far in the future. If b is dated only slightly in the future,
-	// its lineage may really be the newest. A backup of an earlier lineage must not replace b then, even with a higher
-	// revision.
+	// Look for a backup that can take b's place as the newest backup. Normally, search only b's own lineage: if b's date is
+	// just slightly in the future, that lineage may really be the newest. A backup from an earlier lineage is then no
+	// substitute, even if its revision is higher. Search all lineages only if b's date is far in the future.
 	if others.IsFarFuture(b.Started) {
 		others.Lineage = ""
 	}

@@ -152,8 +152,9 @@ func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(c
 	return minimalCover(slices.DeleteFunc(backups, func(b *Backup) bool { return b.Started.Before(since) })), problems, nil
 }
 
-// minimalCover returns the smallest subset of the backups that still contains all their changes. The input must be
-// sorted by time. A backup contains the state at its first revision and the changes after that revision.
+// minimalCover returns the fewest backups that together contain all the changes in the given backups. The input must be
+// sorted by time. Each backup covers a range of revisions (see [Manifest.Period]): it has the state at the start of the
+// range, and every change after that.
 func minimalCover(all []*Backup) (chosen []*Backup) {
 	known := int64(0) // the highest revision that the backups chosen so far contain
 	for i := 0; i < len(all); i++ {

@@ -127,7 +127,7 @@ func (c *Cluster) locate(ctx context.Context, h *Host) error {
 	for _, files := range candidates {
 		m, err := c.owner(files)
 		if err == nil && m.onHost != nil {
-			continue // an earlier candidate has already matched this member
+			continue // an earlier candidate directory has already supplied this member's db file
 		}
 		if err == nil && m.Status.DbSize < minHostCopy {
 			err = errSmall
@@ -140,7 +140,8 @@ func (c *Cluster) locate(ctx context.Context, h *Host) error {
 		case err == nil:
 			m.onHost = &dbOnHost{Files: files, guard: h.Guard, required: h.From == FromHost}
 			reason = nil
-		case reason == nil: // ignore the error, because another db file can be copied
+		case reason == nil:
+			// An earlier candidate directory has a db file that can be copied, so this directory's error does not matter.
 		case h.DataDir != "" || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errOtherMember):
 			reason = err
 		}

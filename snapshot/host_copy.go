@@ -56,7 +56,8 @@ const (
 // fill copies the member's db file to the spool. Meanwhile it holds a [pausedSnapshot], which keeps the member from overwriting
 // the pages. The copy is valid only if it passes verification and [hostCopy.compare]. The caller must call [hostCopy.stop].
 func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time.Duration, progress func(done, total int64)) error {
-	hashCtx := ctx // not limited by pauseLimit, because hashing continues after the stream is closed
+	// Hashing the copy continues after the snapshot stream is closed, so it uses a context without the pauseLimit timeout.
+	hashCtx := ctx
 	ctx, cancel := context.WithTimeoutCause(ctx, pauseLimit, errCopyTimeout)
 	defer cancel()
 	ctx, giveUp := context.WithCancelCause(ctx)
@@ -96,9 +97,9 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 		return spool.explain(err)
 	}
 
-	// Prove that the member kept the snapshot's transaction open while the file was copied. The member closes the transaction
-	// only after sending the last byte. While the stream was paused, it could send fewer than maxUnread bytes. So if maxUnread
-	// more bytes can be read now, the member had not sent the last byte yet.
+	// Prove that the member kept the snapshot's read transaction open while the file was being copied. The member ends that
+	// transaction only after it has sent the last byte of the stream. A paused stream always buffers fewer than maxUnread
+	// bytes. So if another maxUnread bytes can be read now, the member cannot have sent the last byte during the copy.
 	c.proof = make([]byte, maxUnread)
 	if _, err := io.ReadFull(paused, c.proof); err != nil {
 		return streamError(ctx, m, err)
@@ -113,8 +114,11 @@ func (c *hostCopy) stop() {
 	}
 }
 
-// copyDBFile writes head and the rest of the db file to w. The file must be opened after the snapshot has started, because a
-// defragmentation could otherwise replace the file in between.
+// copyDBFile writes a copy of the db to w. The first bytes come from head, which holds the start of the member's snapshot
+// stream. The rest comes from the named db file.
+//
+// Call copyDBFile only after the snapshot stream has started. If the file were opened earlier, a defragmentation could
+// replace it before the stream starts.
 func copyDBFile(ctx context.Context, w io.Writer, name string, head []byte, size int64, progress func(done, total int64)) error {
 	db, err := os.Open(name)
 	if err != nil {

@@ -34,7 +34,9 @@ func GuardConnection(stdin io.Reader) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_, _ = io.Copy(io.Discard, stdin) // an error ends the guard as well
+
+		// Wait until stdin is closed. A read error has the same effect: the guard process exits.
+		_, _ = io.Copy(io.Discard, stdin)
 	}()
 
 	select {
@@ -82,14 +84,19 @@ func startGuard(ctx context.Context, guard []string, conn *net.TCPConn) error {
 	cmd.Env = []string{}                                    // our environment may contain secrets
 	cmd.ExtraFiles = []*os.File{file}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keeps Ctrl-Z from suspending the guard
-	if _, err := cmd.StdinPipe(); err != nil {            // the pipe stays open until either process exits
+
+	// Connect a pipe to the guard's stdin. The pipe stays open until this process or the guard exits, so the guard can tell
+	// when this process is gone.
+	if _, err := cmd.StdinPipe(); err != nil {
 		return err
 	}
 
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	go func() { _ = cmd.Wait() }() // the guard is killed when ctx is done
+
+	// Reap the guard process when it exits. exec.CommandContext kills it when ctx is done.
+	go func() { _ = cmd.Wait() }()
 	return nil
 }
 

@@ -36,15 +36,17 @@ func (m *Member) checkOwnsFiles(ctx context.Context, client *clientv3.Client, fi
 		return fmt.Errorf("requests to %s do not always reach the same member", m.Endpoint)
 	}
 
-	// A member without a leader would not write the request to its WAL, so this check is impossible. In that case, takeCopy
-	// checks the copied db against the member's HashKV instead.
+	// The rest of this check sends a request, and looks for it in the member's WAL. A member without a leader would not
+	// write the request there, so skip the rest. takeCopy then compares the copied db with the member's HashKV instead.
 	if m.Status.Leader == 0 {
 		return nil
 	}
 
 	var random [8]byte
-	_, _ = rand.Read(random[:])                             // rand.Read never fails
-	number := binary.NativeEndian.Uint64(random[:]) | 1<<63 // the high bit makes the varint ten bytes long
+	_, _ = rand.Read(random[:]) // rand.Read never fails
+
+	// Set the highest bit, so that protobuf always encodes the number as a varint of ten bytes.
+	number := binary.NativeEndian.Uint64(random[:]) | 1<<63
 	if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET, MemberID: number}); err != nil {
 		return etcdclient.Explain(m.Endpoint, err)
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Listing describes a committed backup using only the names of its objects. Objects are never overwritten, so a backup
-// is unchanged as long as it lists the same records.
+// Listing describes a backup using only the names of its objects in the store. Only a backup that has a manifest gets a
+// Listing. Objects are never overwritten, so a backup is unchanged as long as the names of its reports and holds are the
+// same.
 type Listing struct {
 	ID, Lineage string
 	Records     int    // the number of reports, holds and releases

@@ -52,9 +52,11 @@ func (o *Ownership) JobName(job string) string {
 	return job + "." + cmp.Or(o.Lineage, "new")
 }
 
-// OwnJobRecords is like [Catalog.JobRecords], but omits the runs of other clusters with the same name. If there is no
-// record under [Ownership.JobName] yet, it returns the runs that finished before the cluster name became shared. The
-// end of a run is read from the record's JSON field "finished".
+// OwnJobRecords is like [Catalog.JobRecords], but omits the runs of other clusters with the same name.
+//
+// Once several clusters share a name, each records its runs under a separate job name; see [Ownership.JobName]. If this
+// cluster has no such record yet, OwnJobRecords returns the runs that finished before the clusters began to share the name.
+// It takes the time at which a run finished from the record's JSON field "finished".
 func (c *Catalog) OwnJobRecords(ctx context.Context, own *Ownership, job string) ([]JobRecord, error) {
 	all, err := c.JobRecords(ctx, own.JobName(job))
 	since := own.SharedSince

@@ -19,9 +19,9 @@ import (
 // copying a large backup over a slow link takes hours, and there is no hurry to free the space.
 const leftoverAge = 24 * time.Hour
 
-// leftovers returns abandoned data: unfinished uploads, backup objects without a manifest, and test objects of a
-// storage check. It omits locked objects. It also omits other lineages that still have backups, because they are pruned
-// separately.
+// leftovers returns abandoned data: unfinished uploads, backup objects without a manifest, and test objects of a storage
+// check. It omits locked objects. It also omits the objects of any lineage other than the given one, as long as that lineage
+// still has backups. Such a lineage is pruned separately.
 func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, now time.Time) ([]storage.Leftover, error) {
 	// Prefer the store's clock. It sets the modification times, and the local clock may be wrong.
 	if clock, ok := c.Store.(storage.Clock); ok {

@@ -42,8 +42,9 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		if err != nil {
 			return "", err
 		}
-		// If the connection has failed, ignore the live cluster's status. Without a connection, etcd keys cannot be compared, and the
-		// raft counters alone could select the lineage of a clone.
+		// The cluster's status is known, but connecting to the cluster has failed. Choose as if there were no live cluster.
+		// Without a connection, its etcd keys cannot be compared with the backups, and the raft term and index alone could
+		// match the lineage of a clone.
 		if c.Connect != nil && w.member == nil {
 			return c.chooseLineage(ctx, listed, nil)
 		}
@@ -157,7 +158,7 @@ func (c *Catalog) SameLife(ctx context.Context, b *Backup, s *pb.StatusResponse)
 func (c *Catalog) Continued(ctx context.Context, s *pb.StatusResponse) (*Backup, error) {
 	w, err := c.searchByStatus(ctx, s, nil)
 	if err == nil {
-		err = unavailableError(w.problems) // damaged backups are ignored
+		err = unavailableError(w.problems) // an unavailable store is an error, but a damaged backup is not
 	}
 	if err != nil {
 		return nil, err

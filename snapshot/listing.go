@@ -18,8 +18,8 @@ import (
 // scan is slow in a versioned bucket: etcdha deletes 115,000 change log objects a day, and the bucket keeps a delete marker for
 // each of them.
 
-// maxDirs is the largest number of subdirectories that are listed one by one. A directory with more entries gets one
-// recursive listing. This limits the number of requests in a bucket shared with other programs.
+// maxDirs is the largest number of subdirectories that get a list request each. If a directory has more, it is listed
+// recursively in one pass instead. This limits the number of requests in a bucket that is shared with other programs.
 const maxDirs = 200
 
 // lineageDir matches the directory of a lineage; see [newLineage].
@@ -68,7 +68,9 @@ type strayFilter struct {
 // report it.
 func (f *strayFilter) isStray(key string) bool {
 	if !isEtcdhaKey(strings.Split(key, "/")) {
-		return false // callers need to count unrelated objects; see [maxForeign]
+		// Do not filter out objects that are outside etcdha's directory layout. Callers count them, and give up a search
+		// after too many; see [maxForeign].
+		return false
 	}
 
 	dir, name := path.Split(key)

@@ -53,9 +53,9 @@ type Manifest struct {
 	// Kubernetes, whose Lease objects contain timestamps.
 	HistorySince time.Time `json:"historySince,omitzero"`
 
-	// Members lists the members recorded in the db. The list can differ from the live member list in etcd 3.5 and earlier,
-	// which does not take the live list from the db. In backups from earlier etcdha versions, the list may be empty or
-	// inaccurate; see [Manifest.MayHaveWrongRoles].
+	// Members lists the members that are recorded in the db. etcd 3.5 and earlier do not load their membership from the db,
+	// so with these versions the list can differ from the live member list. In backups from earlier etcdha versions, the
+	// list may be empty or inaccurate; see [Manifest.MayHaveWrongRoles].
 	Members []StoredMember `json:"members,omitempty"`
 
 	// StaleMembers lists the outdated member entries in the db; see [dbfile.Content]. An upgrade to etcd 3.6 can revive them.
@@ -89,7 +89,8 @@ type Manifest struct {
 	Etcdha string `json:"etcdha"` // the etcdha version that wrote the backup
 }
 
-// Auth is a cluster's authentication state, as etcd's AuthStatus call reports it. Revision identifies the users and roles.
+// Auth is a cluster's authentication state, as etcd's AuthStatus call reports it. Its Revision field is etcd's auth
+// revision, which identifies one state of the users and roles.
 type Auth struct {
 	Enabled  bool   `json:"enabled"`
 	Revision uint64 `json:"revision"`
@@ -182,7 +183,9 @@ func (m *Manifest) check(id string) error {
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
 		return fail.Verificationf("the manifest is invalid: its archive of host files, %q, has the wrong name or is not encrypted",
 			m.Files.Name)
-	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles): // the tar footer may exceed maxFiles
+	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles):
+		// A valid archive can be slightly larger than maxFiles because of the tar footer, so the check allows twice that
+		// size.
 		return fail.Verificationf("manifest has an invalid size for the host file archive: %d bytes", m.Files.Archive.Size)
 	}
 	return nil

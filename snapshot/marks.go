@@ -22,12 +22,13 @@ type Marks struct {
 	First int64  `json:"first"` // the first sampled revision
 	Last  int64  `json:"last"`  // the last sampled revision
 
-	// Created lists the keys that were created from revision First to Last and still existed at Last. Each entry has
-	// the creation revision and 4 bits of the key's hash, which is too little to confirm a guessed key name.
+	// Created lists the keys that were created between the revisions First and Last, and still existed at Last. Each entry
+	// holds a key's creation revision and 4 bits of the key's hash. With so few bits, a reader of the manifest cannot use
+	// the hash to confirm a guess of the key's name.
 	Created string `json:"created"`
 
-	// Modified is the sum of the sampled keys' modification revisions. It can be compared with a live cluster until that cluster has
-	// compacted revision Last.
+	// Modified is the sum of the sampled keys' modification revisions, as of revision Last. The same sum can be computed in
+	// a live cluster for comparison, as long as that cluster has not compacted revision Last.
 	Modified int64 `json:"modified,omitempty"`
 }
 
@@ -51,9 +52,11 @@ func markOf(kv *mvccpb.KeyValue) string {
 	return fmt.Sprintf("%d:%x", kv.CreateRevision, sha256.Sum256(kv.Key)[0]>>4)
 }
 
-// createdKeys returns the newest keys that were created in the key range and revision range of the given marks. It
-// reads at the given revision, where 0 means the current revision. It returns nil if the query is too expensive or
-// fails, because a backup must succeed without marks.
+// createdKeys asks the member for its most recently created keys. The Marks argument supplies the key range to search, and
+// the range of creation revisions. The read happens at the given revision, or at the current revision for 0.
+//
+// If the query is too expensive or fails, createdKeys returns nil instead of an error, because a failure to sample keys must
+// not fail a backup.
 func (m *Member) createdKeys(ctx context.Context, in Marks, revision int64) *pb.RangeResponse {
 	r := &pb.RangeRequest{
 		KeysOnly: true, Serializable: true, MinCreateRevision: in.First, MaxCreateRevision: in.Last,
@@ -140,7 +143,9 @@ func (m Marks) contradict(earlier Marks) bool {
 
 	for mark := range strings.FieldsSeq(m.Created) {
 		number, _, _ := strings.Cut(mark, ":")
-		created, _ := strconv.ParseInt(number, 10, 64) // always valid: etcdha wrote the manifest, which has a checksum
+
+		// Parsing cannot fail: etcdha itself wrote this number to the manifest, and a checksum protects the manifest.
+		created, _ := strconv.ParseInt(number, 10, 64)
 		isInRange := created >= earlier.First && created <= earlier.Last
 		if isInRange && !slices.Contains(strings.Fields(earlier.Created), mark) {
 			return true
@@ -176,7 +181,9 @@ func (m *Member) compareMarks(ctx context.Context, b *Backup) (l markComparison)
 		for _, kv := range found.Kvs {
 			if slices.Contains(strings.Fields(marks.Created), markOf(kv)) {
 				l.shared++
-			} else if found.Header.Revision >= marks.Last { // a lagging member may still have keys that were deleted before the backup
+			} else if found.Header.Revision >= marks.Last {
+				// The backup's sample lacks this key. That counts as a difference only if the member has reached the sampled
+				// revision. A lagging member may still have a key that was deleted before the backup.
 				l.foreign++
 			}
 		}

@@ -29,7 +29,9 @@ type Member struct {
 	client *clientv3.Client
 	config etcdclient.Config
 	onHost *dbOnHost // set by ChooseOnHost if the db file can be copied
-	file   string    // the snapshot file of a member created by [Gone]
+
+	// file is the snapshot file that [Save] reads for a member that no longer runs; see [Gone].
+	file string
 
 	clientURLs map[string][]string // the client URLs of all members of the cluster, keyed by member id
 }
@@ -388,7 +390,10 @@ func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	readCtx, cancel := m.withTimeout(ctx)
 	defer cancel()
 	_, err := m.client.Get(readCtx, "\x00", clientv3.WithCountOnly())
-	if err != nil && !strings.Contains(err.Error(), "permission denied") { // etcd catches up before it checks permissions
+
+	// A "permission denied" error counts as success, because etcd checks permissions only after the member has caught up
+	// with the leader.
+	if err != nil && !strings.Contains(err.Error(), "permission denied") {
 		return "is cut off from its leader: " + etcdclient.Explain(m.Endpoint, err).Error()
 	}
 

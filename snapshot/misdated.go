@@ -76,7 +76,8 @@ func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdat
 	return dated, misdated
 }
 
-// withoutOvertaken removes the misdated backups from the backups of one lineage, so that date order matches revision order.
+// withoutOvertaken filters the backups of one lineage. It drops each backup whose date is in the future and is known to be
+// wrong; see [Catalog.overtaken]. The remaining backups have the same order by date as by revision.
 func (c *Catalog) withoutOvertaken(backups []*Backup) []*Backup {
 	var listed []Listing
 	for _, b := range backups {

@@ -24,7 +24,10 @@ const originalGracePeriod = 30 * 24 * time.Hour
 type placement int
 
 const (
-	unknownPlace placement = iota // no member has addresses recorded in both backups; this happens after a restore
+	// unknownPlace means that no member has its addresses recorded in both backups, so there is nothing to compare. This
+	// happens after a restore.
+	unknownPlace placement = iota
+
 	samePlace
 	otherPlace // the cluster has moved
 )
@@ -45,7 +48,9 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 			return samePlace
 		case len(kept) < min(len(ours), len(theirs)): // an address was replaced
 			place = otherPlace
-		default: // at most loopback URLs match, which is weak evidence: a cloned machine has them too
+		default:
+			// At most the member's loopback URLs match. A cloned machine has the same loopback URLs, so this match counts
+			// only if no other member shows a move.
 			place = cmp.Or(place, samePlace)
 		}
 	}
@@ -67,12 +72,12 @@ func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 // Deprecated: Use [Manifest.Writer].
 func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 
-// beforeMoves returns the last backup before each move of the cluster to other addresses. It omits backups older than
-// originalGracePeriod. The input and the result are sorted oldest first.
+// beforeMoves finds each point in a lineage at which the members' addresses changed (a move), and returns the last backup
+// before each move. It omits backups older than originalGracePeriod. The input and the result are sorted oldest first.
 //
-// To detect a move, it compares each trusted backup with the following trusted backup, and each suspicious backup with the
-// following suspicious backup. Retention separates the two kinds in the same way. The lineage's last backup of each kind is
-// compared with the argument named next, unless that argument is nil.
+// Trusted backups and suspicious backups (those that seem to have lost data) form two separate series, as they do for the
+// retention policy. Each backup is compared with the following backup in its series. The last backup of a series has no such
+// successor, so it is compared with the parameter named next, unless that is nil.
 func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
 	nextTrusted := next
 	nextSuspicious := next

@@ -25,7 +25,8 @@ import (
 // Ownership says which backups belong to a given cluster, among all backups stored under its name. A lineage that appears in
 // none of the fields is an earlier lineage of the same cluster.
 type Ownership struct {
-	// Newest is the newest ordinary backup that the cluster continues. It is nil if the next backup will start a new lineage.
+	// Newest is the newest ordinary (non-emergency) backup in the lineage that the cluster is still on. It is nil if the
+	// cluster's next backup will start a new lineage.
 	Newest *Backup
 
 	// Others lists the lineages of other clusters. This cluster never counts, compares with or prunes their backups.
@@ -76,7 +77,9 @@ func ownershipOf(w *ownerSearch, err error) (*Ownership, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &w.Ownership, unavailableError(w.problems) // damaged backups are ignored
+
+	// An unavailable store is an error, but a damaged backup is not.
+	return &w.Ownership, unavailableError(w.problems)
 }
 
 func (c *Catalog) searchByMember(ctx context.Context, m *Member, known []*Backup) (*ownerSearch, error) {
@@ -104,15 +107,25 @@ func (c *Catalog) searchLive(ctx context.Context, known []*Backup) (*ownerSearch
 type ownerSearch struct {
 	Catalog
 	status *pb.StatusResponse // nil without a live cluster
-	member *Member            // nil if only the status is available, so that keys cannot be compared
-	listed []Listing          // nil until the store is listed; the decide method drops other clusters' backups
+
+	// member is a member of the live cluster. It is nil if there is no connection, even if the cluster's status is known.
+	// Without a member, the cluster's etcd keys cannot be compared with a backup.
+	member *Member
+
+	// listed holds the backups in the store, and is nil until the store has been listed. If [ownerSearch.decide] finds
+	// backups of other clusters, it removes them from this list.
+	listed []Listing
 
 	Ownership
-	all      []*lineageSummary // all lineages, oldest first
-	own      *lineageSummary   // the lineage that the cluster continues, or nil
-	presumed *lineageSummary   // the lineage that the cluster continues or most likely left; may be nil
-	latest   []*Backup         // the result of [Catalog.recentBackups]
-	problems []Problem         // the recent backups that could not be read
+	all []*lineageSummary // all lineages, oldest first
+	own *lineageSummary   // the lineage that the cluster continues, or nil
+
+	// presumed is the lineage that the cluster continues. If the cluster continues no lineage, presumed is the lineage that
+	// it most likely used last, or nil.
+	presumed *lineageSummary
+
+	latest   []*Backup // the result of [Catalog.recentBackups]
+	problems []Problem // the recent backups that could not be read
 	compared map[string]markComparison
 }
 
@@ -120,7 +133,9 @@ type ownerSearch struct {
 func (c *Catalog) searchByStatus(ctx context.Context, s *pb.StatusResponse, listed []Listing) (*ownerSearch, error) {
 	w := &ownerSearch{Catalog: *c, status: s, listed: slices.Clone(listed)}
 	if c.Connect != nil {
-		if cluster, err := c.Connect(ctx); err == nil { // ignore the error: a slow member is not a store failure
+		// Go on without a connection if connecting fails. Returning the error would make a slow etcd member look like a
+		// failure of the store.
+		if cluster, err := c.Connect(ctx); err == nil {
 			defer cluster.Close()
 			w.member = cluster.Newest()
 		}
@@ -166,11 +181,13 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 		w.latest, w.problems, err = w.recentBackups(ctx, w.listed, w.status.Header.ClusterId)
 	}
 
-	return cmp.Or(err, ctx.Err()) // a comparison that was canceled finds no difference, so its result is invalid
+	// Return an error if ctx was canceled. A canceled comparison of keys reports no difference, so the ownership that was
+	// derived from it may be wrong.
+	return cmp.Or(err, ctx.Err())
 }
 
-// assume sets the ownership without a live cluster. It assumes that the cluster wrote the given lineage, or else the
-// newest lineage. It leaves w.Newest nil, because this is only a guess.
+// assume fills in w.Ownership when there is no live cluster to compare with the backups. It assumes that the user's cluster
+// wrote the given lineage or, failing that, the newest lineage. Because this is only a guess, w.Newest stays nil.
 func (w *ownerSearch) assume(lineage string) {
 	if all := slices.Concat(w.all, w.current(w.all)); len(all) > 0 {
 		w.presumed = cmp.Or(findLineage(w.all, lineage), all[len(all)-1])
@@ -178,9 +195,11 @@ func (w *ownerSearch) assume(lineage string) {
 	}
 }
 
-// addOthers adds to w.Others each lineage that belongs to a rival (another cluster with the same name), according to the
-// callback. If a rival is older than this cluster, addOthers also adds the lineages that ended before the rival started,
-// because they presumably belong to the rival too.
+// addOthers records in w.Others the lineages of rivals, which are other clusters that save under the same name. The callback
+// identifies these lineages.
+//
+// A rival may be older than this cluster. The lineages that ended before such a rival's lineage began are presumably that
+// rival's earlier history, so addOthers records them too.
 func (w *ownerSearch) addOthers(isRival func(*lineageSummary) bool) {
 	var olderBegan time.Time
 	for _, l := range slices.Backward(w.all) {

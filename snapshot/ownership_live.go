@@ -23,7 +23,8 @@ func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
 		return newest
 	}
 
-	// The newest lineage does not match, so look for an older lineage that the cluster has not left.
+	// The cluster does not continue the newest lineage. Look for an older lineage that it does continue. Skip a lineage if
+	// the cluster has since moved on from it to a newer lineage.
 	for i, l := range slices.Backward(w.all) {
 		replaces := func(newer *lineageSummary) bool { return w.hasID(newer) && !w.hasBypassed(ctx, l, newer) }
 		fits := w.hasID(l) && continues(l.head, w.status) && !w.compare(ctx, l.head).differs()
@@ -35,8 +36,9 @@ func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
 	return nil
 }
 
-// hasBypassed reports whether the live cluster descends directly from lineage l, although a newer lineage has the same cluster
-// id. It is not enough that the cluster has a higher raft term and index than l, because any new cluster gets there eventually.
+// hasBypassed reports whether the live cluster's history comes straight from lineage l, without passing through a newer
+// lineage that has the same cluster id. A raft term and index above those of l do not prove this, because any new cluster
+// reaches those numbers eventually.
 func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *lineageSummary) bool {
 	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
 	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }
@@ -65,16 +67,17 @@ func (w *ownerSearch) hasDataOf(ctx context.Context, l *lineageSummary) bool {
 	return w.status.Header.Revision >= l.head.Revision && w.compare(ctx, l.head).matches()
 }
 
-// findOthers finds the lineages of other clusters and completes w.Ownership. If this cluster continues no lineage, findOthers
-// starts from the lineage that the cluster probably used last, and takes the clusters that ran at the same time as that
-// lineage.
+// findOthers determines which lineages belong to other clusters, and completes w.Ownership. A cluster counts as another
+// cluster if it ran at the same time as this cluster's lineage. If this cluster continues no lineage, the lineage that it
+// probably used last serves for that comparison.
 func (w *ownerSearch) findOthers(ctx context.Context) {
 	w.presumed = w.own
 	if w.own == nil {
 		w.presumed = w.findPresumed(ctx)
 	} else if w.own.trusted == nil {
-		// This cluster seems to have lost its data, but another cluster with that data may still be writing a change log. Read the
-		// change logs to detect such a cluster. Ignore errors, because that cluster's next backup will reveal it too.
+		// This cluster's lineage has no trusted backup, so the cluster seems to have lost its data. A second cluster may
+		// still have that data, and may be writing a change log. Read the change logs to detect it. An error can be ignored,
+		// because the second cluster's next backup will reveal it anyway.
 		_ = w.addLogs(ctx, w.all, w.own)
 	}
 
@@ -116,10 +119,13 @@ func (w *ownerSearch) isTakenOver(ctx context.Context, l *lineageSummary) bool {
 	case common == nil:
 		return false
 	case w.compare(ctx, l.head).differs():
-		// This case also matches a cluster that was rolled back and has since reached the old revision again. Such a cluster is
-		// mistaken for a second cluster until the old lineage counts as inactive.
+		// The keys differ, so assume that a clone wrote the newest backups. The assumption is wrong if this cluster was
+		// rolled back, and has since reached its old revision again. etcdha then sees two clusters instead of one, until the
+		// old lineage has gone without backups for long enough to count as inactive.
 		return true
-	case l.head.RaftTerm == common.RaftTerm: // a clone starts a new raft term, so no clone has written these backups
+	case l.head.RaftTerm == common.RaftTerm:
+		// A clone would have started a new raft term. The newest backup still has the term of a backup from this cluster's
+		// own history, so it does not come from a clone.
 		return false
 	}
 
@@ -157,12 +163,13 @@ func (w *ownerSearch) hasRunSince(ctx context.Context, b *Backup) bool {
 	return isSameTerm && w.compare(ctx, b).matches()
 }
 
-// isBumpedSince reports whether the revision of the cluster was bumped since a backup.
+// isBumpedSince reports whether the cluster's revision is so far ahead of backup b that a restore must have raised it
+// artificially (a revision bump).
 func (w *ownerSearch) isBumpedSince(b *Backup) bool {
 	return w.status.Header.Revision-b.Revision >= minBump
 }
 
-// maxSearched limits the backups of a lineage that lastShared reads.
+// maxSearched is the maximum number of backups that [ownerSearch.lastShared] reads from one lineage.
 const maxSearched = 16
 
 // lastShared returns the newest backup in l that satisfies isCandidate and matches the live cluster's history, or nil.

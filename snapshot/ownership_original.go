@@ -28,8 +28,9 @@ func (c *Catalog) mayBeOriginal(ctx context.Context, l, active *lineageSummary) 
 
 // tookTurns reports whether the clusters of two lineages saved backups alternately.
 //
-// If the two cluster ids differ, l must also have received at least two backups since the other lineage started. The ids differ
-// after a restore on new hosts, and a single backup in l may then be just a late save from the old hosts.
+// If the lineages have different cluster ids, the test is stricter: l must have received at least two backups since the
+// other lineage started. The reason is that a restore on new hosts changes the cluster id. A single backup in l may then be
+// just a late save from the old hosts.
 func (l *lineageSummary) tookTurns(other *lineageSummary) bool {
 	overlaps := l.isRival(other) && l.wroteDuring(other) && other.wroteDuring(l)
 	return overlaps && (l.head.Cluster.ID == other.head.Cluster.ID || l.savedTwiceDuring(other))

@@ -23,9 +23,11 @@ type lineageSummary struct {
 	isMisdated  bool
 }
 
-// summarizeLineages returns a summary of each lineage that has a readable ordinary backup. The summaries are sorted by the date
-// of the newest such backup. The second result holds the unreadable backups of the remaining lineages. As a side effect,
-// summarizeLineages caches the manifests that it reads in the given listings.
+// summarizeLineages returns a summary of each lineage that has a readable ordinary (non-emergency) backup. The summaries are
+// sorted by the date of each lineage's newest such backup. Other lineages get no summary, and their unreadable backups are
+// returned as the second result.
+//
+// As a side effect, each manifest that is read is cached in its element of the listed slice.
 func (c *Catalog) summarizeLineages(ctx context.Context, listed []Listing) (all []*lineageSummary, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
@@ -81,11 +83,11 @@ func (l *lineageSummary) add(b *Backup) {
 	}
 }
 
-// addLogs advances each lineage's last write time to the end of its change log.
+// addLogs updates the time at which each lineage was last written, if the lineage's change log ends later than that time.
 //
-// The last argument is the live cluster's lineage, or nil. Lineages with the same cluster id as that lineage are skipped,
-// because the latest entries in their logs may come from the live cluster itself. When a cluster starts a new lineage, etcdha
-// keeps writing the old change log until it notices the new lineage.
+// The parameter named own is the live cluster's lineage, or nil. addLogs skips all lineages that have the same cluster id as
+// own, because the live cluster itself may have produced the latest entries in their change logs. This is possible because
+// etcdha keeps appending to a cluster's old change log until it notices that the cluster has started a new lineage.
 func (c *Catalog) addLogs(ctx context.Context, all []*lineageSummary, own *lineageSummary) error {
 	for _, l := range all {
 		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
@@ -115,9 +117,11 @@ func (l *lineageSummary) savedTwiceDuring(other *lineageSummary) bool {
 	return l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
 }
 
-// These constants limit how long a lineage can go without backups before it counts as ended. Normally, a lineage ends when it
-// misses two backups while another lineage continues. The lower limit keeps a short outage from ending a lineage. The upper
-// limit is long enough for weekly backups, and for gaps between backups that pruning has widened.
+// minSilence and maxSilence bound the time that a lineage may go without a backup before it counts as ended. Within these
+// bounds, a lineage ends once it has missed two backups while another lineage keeps receiving backups.
+//
+// minSilence keeps a short outage from ending a lineage. maxSilence is long enough for weekly backups, and for the wider
+// gaps that pruning leaves between backups.
 const (
 	minSilence = 2 * 24 * time.Hour
 	maxSilence = 8 * 24 * time.Hour
@@ -175,8 +179,8 @@ func (b *Backup) IsRivalOf(own *Backup) bool {
 	return theirs.isRetired() || b.Origin != nil && theirs.isRival(ours)
 }
 
-// isUnrelated reports whether one of the two lineages started while the other was in use, and its cluster was not restored from
-// the other lineage.
+// isUnrelated reports whether two lineages are independent of each other. They are if the younger lineage started while the
+// older lineage was still in use, and the younger lineage's cluster was not restored from the older lineage.
 func (l *lineageSummary) isUnrelated(other *lineageSummary) bool {
 	if l.head.Origin == nil && other.head.Origin == nil {
 		distance := l.head.Revision - other.head.Revision
@@ -185,8 +189,9 @@ func (l *lineageSummary) isUnrelated(other *lineageSummary) bool {
 	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
 }
 
-// isSplitByLoss reports whether both lineages come from one cluster, in which a member restarted on an empty disk and began its
-// own lineage. This is treated as data loss and not as a second cluster, even if the other members keep running.
+// isSplitByLoss reports whether the two lineages stem from one cluster, and separated when a member restarted on an empty
+// disk and saved backups of its own. etcdha treats that member as having lost its data. It does not treat the member as a
+// second cluster, even if the other members keep running.
 func (l *lineageSummary) isSplitByLoss(other *lineageSummary) bool {
 	return l.isEmptied(other.head) || other.isEmptied(l.head)
 }
@@ -200,7 +205,7 @@ func (l *lineageSummary) isEmptied(full *Backup) bool {
 	return l.trusted == nil && (isAlone || isNew)
 }
 
-// current returns the lineages from which "latest" may select a backup.
+// current returns the lineages that are considered when the user asks for the backup "latest".
 func (c *Catalog) current(all []*lineageSummary) []*lineageSummary {
 	all = slices.DeleteFunc(slices.Clone(all), func(l *lineageSummary) bool { return l.trusted == nil })
 	all = dropUnlessAll(all, (*lineageSummary).isRetired)

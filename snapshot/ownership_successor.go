@@ -20,7 +20,9 @@ func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 		return err
 	}
 
-	mayKeep := func(l *lineageSummary) bool { // a cluster that was rebuilt in place may keep its name
+	// mayKeep reports whether the live cluster may go on using the name under which l was saved. It may if it has replaced
+	// the cluster that wrote l, or is a new cluster at one of that cluster's addresses.
+	mayKeep := func(l *lineageSummary) bool {
 		isRebuilt := !w.hasID(l) && m.hasAddressOf(l.head.origin())
 		return isRebuilt || w.isSuccessorOf(ctx, l)
 	}
@@ -85,7 +87,8 @@ func (w *ownerSearch) isSuccessorOf(ctx context.Context, l *lineageSummary) bool
 	switch comparison := w.compare(ctx, l.head); {
 	case l == w.own, w.isBumpedSince(l.head), w.isRestoredFrom(ctx, l):
 		return true
-	case w.hasLogOf(l.head): // the cluster runs on a copy of the old cluster's disk
+	case w.hasLogOf(l.head):
+		// The live cluster's raft log can be a continuation of the old cluster's log, so it runs on a copy of the old disk.
 		return !comparison.differs()
 	case w.hasID(l):
 		return true
@@ -104,8 +107,8 @@ func (w *ownerSearch) isSuccessorOf(ctx context.Context, l *lineageSummary) bool
 func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *lineageSummary) bool {
 	revision := w.status.Header.Revision
 	inherited := revision - int64(w.status.RaftIndex)
-	// If the cluster that wrote l was itself restored, a clone of that cluster also has a revision above its raft index. Such a
-	// clone was not restored from l.
+	// A revision above the raft index does not always mean a restore from l. If the cluster that wrote l had itself been
+	// restored, its revision was already above its raft index. A disk clone of that cluster inherits both numbers.
 	isCopyOfRestored := w.hasID(l) && l.head.Revision > int64(l.head.RaftIndex)
 	if inherited <= 0 || isCopyOfRestored {
 		return false

@@ -42,7 +42,9 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 	if !ok || b.Compression != seal.Zstd || len(c.VerifyKeys) > 0 { // verifying a signed backup needs all its bytes
 		return nil, ErrWhole
 	}
-	if b.Revision-b.CompactRevision > b.TotalKeys { // most of the db is history
+
+	// If most of the db consists of changes since the last compaction, reading only those changes saves little.
+	if b.Revision-b.CompactRevision > b.TotalKeys {
 		return nil, ErrWhole
 	}
 
@@ -90,7 +92,8 @@ func (h *History) open(ctx context.Context, size int64, m *Manifest) (err error)
 		return ErrWhole
 	}
 
-	// Allow more reads than planned. LocateRecords reports only where each large value starts, so the rest must be read too.
+	// Raise the download limit to the size of the whole object. The planned ranges do not cover all reads: LocateRecords
+	// reports only where each large value starts, and the rest of each value must be downloaded too.
 	h.part.stored.budget = h.part.stored.size
 	for _, r := range ranges {
 		if err := h.part.fetch(r); err != nil {
@@ -165,7 +168,8 @@ func (p *partialCopy) explain(err error) error {
 		return fmt.Errorf("%w: %w", ErrWhole, err)
 	}
 
-	// The remaining errors concern the spool or a passphrase. A full read would not help, and would prompt for the passphrase again.
+	// Any other error concerns the temporary file or a key's passphrase. Do not return ErrWhole for it: reading the whole
+	// backup would not help, and would prompt for the passphrase again.
 	return err
 }
 
@@ -239,8 +243,14 @@ type rangeReader struct {
 	window []byte
 	at     int64 // the offset of window in the object
 	read   int64 // the total number of bytes downloaded
-	budget int64 // how many more bytes may be spent before reads fail with ErrWhole
-	err    error // the store's error, saved because the decoders may hide it
+
+	// budget is the number of bytes that may still be downloaded. Each request also costs requestBytes. Once the budget is
+	// used up, reads fail with ErrWhole.
+	budget int64
+
+	// err is the error that the store has returned. It is saved here, because the code that decrypts and decompresses the
+	// data may not pass it on.
+	err error
 }
 
 // minReadBytes is the minimum amount that ReadAt requests. It covers an object's header, or the seek table of a 5 GiB db.

@@ -26,8 +26,8 @@ type PrunePlan struct {
 	Leftovers []storage.Leftover // objects left by interrupted saves, copies and prunes
 	Changes   *storage.Leftover  // the part of the change log that no kept backup needs, or nil
 
-	// IsPast is set if Lineage belongs to the live cluster but has stopped receiving backups, while another lineage has
-	// continued.
+	// IsPast is set if the pruned lineage is the live cluster's own, but seems to be out of use: it no longer receives
+	// backups, while another lineage still does.
 	IsPast bool
 
 	// ExpiredChanges lists the change logs of the expired lineages that the plan removes.
@@ -149,7 +149,9 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 		return err
 	}
 
-	if w.status != nil && w.IsOther(p.Lineage) { // the live cluster's next backup will start a new lineage
+	// If the lineage to prune belongs to another cluster, the live cluster's next backup will start a new lineage. Until
+	// then, any existing backup may belong to the other cluster.
+	if w.status != nil && w.IsOther(p.Lineage) {
 		p.isShared = true
 		p.forked = now
 	}
@@ -163,7 +165,8 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 			continue
 		}
 
-		mayBeOurs := w.own == nil && isActive // the user's cluster may be the one that writes l
+		// If the user's cluster is not known to continue any lineage, it may be the cluster that saves its backups to l.
+		mayBeOurs := w.own == nil && isActive
 		if mayBeOurs && l.savedTwiceDuring(pruned) {
 			return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
 				"connect to your cluster with the flags of snapshot save, or select its lineage:\n"+

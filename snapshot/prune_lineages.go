@@ -58,7 +58,9 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, newest
 	switch {
 	case err != nil, index.End.Number == 0:
 		return nil, err
-	case index.Damage != nil: // the age and the locks of the damaged part are unknown
+	case index.Damage != nil:
+		// Keep a damaged change log. There is no way to tell how old its damaged part is, or whether that part is locked
+		// against deletion.
 		return nil, index.Damage
 	case slices.ContainsFunc(index.Spans, func(s changelog.Span) bool { return isRecent(s.Until) }):
 		return nil, errors.New("its captured changes have not expired")

@@ -19,8 +19,9 @@ var ErrChanged = errors.New("changed since the plan was made")
 
 // ApplyOptions are the options of [PrunePlan.ApplyAll]. Every field may be nil.
 type ApplyOptions struct {
-	// MayAct can end the prune by returning an error. It is called right before each backup's manifest is deleted. For a
-	// leftover, it is called before the final check that precedes the removal.
+	// MayAct lets the caller stop the prune by returning an error. For a backup, it is called right before the manifest is
+	// deleted. For a leftover (an object from an interrupted operation), the prune calls MayAct, checks the leftover one
+	// last time, and then removes it.
 	MayAct func() error
 
 	Done func(name string, err error) // called after each backup and leftover
@@ -74,7 +75,10 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 			err = l.Remove(ctx)
 		}
 		done(l.Name, err)
-		if err != nil { // keep the expired lineages, but still prune p.Lineage
+
+		// The change log of an expired lineage was not removed. Keep the backups of all expired lineages, and remove only
+		// backups of the plan's own lineage.
+		if err != nil {
 			remove = slices.DeleteFunc(remove, func(d PruneDecision) bool { return d.Backup.Cluster.Lineage != p.Lineage })
 			break
 		}

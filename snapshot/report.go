@@ -150,9 +150,11 @@ func (c *Catalog) Conclude(ctx context.Context, b *Backup, r Report) error {
 	return nil
 }
 
-// LatestReport returns the report of the given kinds that determines the backup's status, or nil. This is the newest
-// report that failed or that checked the db's structure. A successful check of only the stored bytes is used only if no
-// other report exists, because it merely shows that the bytes are unchanged.
+// LatestReport returns the report that determines the backup's status, or nil. It considers only reports of the given kinds.
+//
+// It returns the newest report that either failed, or checked the structure of the db. If there is no such report, it falls
+// back to a successful report that checked only the stored bytes. That is weaker evidence, because it merely shows that the
+// bytes are unchanged.
 func (c *Catalog) LatestReport(ctx context.Context, b *Backup, kinds ...string) (*Report, error) {
 	newest := "" // the key of the newest report that checked only the stored bytes
 	for _, key := range slices.Backward(b.reports) {
