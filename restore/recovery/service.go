@@ -47,8 +47,11 @@ type Services struct {
 // AreComplete reports whether no service is known to be stopped or missing.
 func (s Services) AreComplete() bool { return len(s.Stopped)+len(s.Missing) == 0 }
 
-// Services returns the state of the daemon on the serving hosts. Call it only when no step is left. If no host has the
-// daemon, it is reported as missing only after a restore, or if a backup shows that it was installed.
+// Services returns the state of the etcdha daemon on the hosts that run a voter or a kube-apiserver. Call it only when the
+// recovery has no step left.
+//
+// If no host has the daemon, the user may never have installed it. Services then reports it as missing in only two cases:
+// the recovery has restored the cluster, or a backup shows that the daemon was installed.
 func (v *View) Services() Services {
 	s := v.source()
 	voters := v.where(func(h *Host) bool { return h.votes(s.state) })
@@ -68,7 +71,9 @@ func (v *View) Services() Services {
 	case len(installed) > 0:
 		all.Missing = with(ServiceMissing, apiServers)
 	case !wasInstalled, v.hasFile():
-	case slices.Contains(v.WithFiles, kubeadm.Word) && len(apiServers) > 0: // external etcd hosts lack kubeadm's files
+	case slices.Contains(v.WithFiles, kubeadm.Word) && len(apiServers) > 0:
+		// The backups include kubeadm's files, which external etcd hosts do not have. The daemon therefore belongs on the
+		// kube-apiserver hosts.
 		all.Missing = with(ServiceMissing, apiServers)
 	default:
 		all.Missing = with(ServiceMissing, voters)

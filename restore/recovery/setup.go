@@ -124,8 +124,9 @@ func (v *View) kubeadmKeys() string {
 	return cmp.Or(cmp.Or(v.Backup, new(Backup)).Content, new(Content)).KubeadmKeys
 }
 
-// withKeys appends --encryption-config to the arguments of "restore kubeadm-config" if kubeadm's ConfigMaps are
-// encrypted. A new host has no kube-apiserver manifest from which to learn that path.
+// withKeys extends the arguments of "etcdha restore kubeadm-config". If kubeadm's ConfigMaps are encrypted at rest, it
+// appends --encryption-config with the path of the encryption configuration. The command cannot find that path by itself on
+// a new host, which has no kube-apiserver manifest yet.
 func (v *View) withKeys(args ...string) []string {
 	if file := v.kubeadmKeys(); file != "" {
 		return append(slices.Clip(args), "--encryption-config="+file)
@@ -139,7 +140,9 @@ func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
 	}
 	commands = append(commands, h.kubeadmConfig(v.withKeys(v.BackupArgs()...)...), phase("certs", "all"), phase("kubeconfig", "all"))
 
-	if h.Etcd.Service == "" { // kubelet must not see the manifest before the host has its data
+	// If the host has no etcd manifest or unit, write a manifest outside kubelet's directory. kubelet must not start etcd
+	// before the host has its data.
+	if h.Etcd.Service == "" {
 		write, move := kubeadmversion.DryRun(phase("etcd", "local").Args, "etcd.yaml", staticpod.AsideDir)
 		commands = append(commands, command(write...), command(move...))
 	}
@@ -187,14 +190,16 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 	}), nil
 }
 
-// isUnmarked reports whether the recovery must add the control-plane label and taint to the host's Node. kubelet
-// registers a Node without them if the host was set up again, or is newer than the restored data.
+// isUnmarked reports whether the recovery must add the control-plane label and taint to the host's Node. They are missing if
+// kubelet has had to register the Node anew. That happens if the host was reinstalled, or joined the cluster after the
+// restored data was written.
 func (v *View) isUnmarked(h *Host) bool {
 	if !h.Etcd.Unmarked || !h.Kubeadm.Program || !h.Kubeadm.Kubelet {
 		return false
 	}
 
-	// A certificate that is embedded in kubelet's kubeconfig indicates that an interrupted run has set up the host.
+	// If kubelet's kubeconfig has an embedded certificate, an earlier recovery has set up this host, and was then
+	// interrupted.
 	isReinstalled := v.targetOf(h) != nil || v.hasDone(SetUpAPIServer) || h.Kubeadm.Embedded
 	return isReinstalled || v.hasRestored(new(v.source()))
 }

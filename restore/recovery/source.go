@@ -128,7 +128,8 @@ func (v *View) sourceOnHosts() source {
 	}
 
 	sound := filter(s.hosts, func(h *Host) bool { return h.hasSoundData(s.state) })
-	// If the store is ahead of the members, their disks were reverted to an earlier state.
+	// If the backup store has a higher revision than any member's data, the members' disks must have been reverted to an
+	// earlier state.
 	rolledBack := v.Backup != nil && v.Backup.Cluster == newest.Cluster && v.storeEnd().Revision > newest.Revision+newest.Pending
 	if v.canFormQuorum(s.state, sound) && !rolledBack {
 		s.mode = modeStart
@@ -137,7 +138,8 @@ func (v *View) sourceOnHosts() source {
 	return s
 }
 
-// canFormQuorum reports whether the hosts, together with the members running on unreachable hosts, are a majority of the voters.
+// canFormQuorum reports whether a majority of the voters is available. It counts the members on the given hosts. It also
+// counts members that are known to be running on hosts to which etcdha cannot log in.
 func (v *View) canFormQuorum(s *State, hosts []*Host) bool {
 	return len(hosts) > 0 && s.isMajority(func(m dbfile.Member) bool {
 		return slices.ContainsFunc(hosts, func(h *Host) bool { return h.Etcd.Data.Member == m.ID }) || v.unreachableOf(m).isUpIn(s)
@@ -203,8 +205,9 @@ func (d *Data) isBetterThan(other *Data) bool {
 
 // canBeSource reports whether a recovery may use the data of cluster s.
 //
-// An empty cluster qualifies only if its own backup is empty, too. A cluster named in --replace does not qualify if it is behind
-// the backup, if a snapshot file was given, or if another cluster is serving.
+// An empty cluster qualifies only if the backup comes from that same cluster, and is empty too. A cluster that the user has
+// named in --replace is ruled out in any of these cases: it is behind the backup, the user has given a snapshot file, or
+// another cluster is serving.
 func (v *View) canBeSource(s *State) bool {
 	isOutdated := v.hasFile() || v.Backup != nil && s.beganAfter(v.Backup)
 	if isOutdated && v.replaces(s) {

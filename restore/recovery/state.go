@@ -43,8 +43,8 @@ type State struct {
 	// APIServers has the addresses of recently active kube-apiservers. The value is false for a kube-apiserver that has stopped.
 	APIServers map[string]bool `json:"apiServers,omitempty"`
 
-	// KubeadmServers are the endpoints in kubeadm's etcd.external setting. For a data directory, the setting is found
-	// only if it is among the oldest records of the db.
+	// KubeadmServers are the endpoints in kubeadm's etcd.external setting. If the State is read from a data directory, only
+	// the oldest records of the db are searched for this setting, so it may be missed.
 	KubeadmServers []string `json:"kubeadmServers,omitempty"`
 
 	// KubeadmUnread means that KubeadmServers is unknown, for example because kubeadm's ConfigMap is encrypted.
@@ -73,14 +73,15 @@ type Data struct {
 	// Stamp is a hash of the files' sizes and modification times. It is "" if the files are in use and were not checked.
 	Stamp string `json:"stamp,omitempty"`
 
-	// Displaced means that the data lists its own member at an address that the host no longer has.
+	// Displaced means that the host's address has changed: the member list in the data still has the old address for this
+	// host's member.
 	Displaced bool `json:"-"`
 }
 
 func (d *Data) isSound() bool { return d.Damage == "" && !d.Moved && !d.Displaced }
 
-// RestoredRevision is the revision gap that indicates a restore. It is less than the bump of a Kubernetes restore, and
-// more than a cluster writes between two backups.
+// RestoredRevision is the smallest jump in revision that is taken as evidence of a restore. A restore for Kubernetes raises
+// the revision by twice this amount. Normal writes between two backups raise it by less than this amount.
 const RestoredRevision = restore.KubernetesBump / 2
 
 // Fingerprint returns a short identifier of the cluster for messages and flags. Unlike the cluster ID, it changes when
@@ -160,11 +161,11 @@ func (s *State) outranks(other *State) bool {
 	return s.Revision > other.Revision
 }
 
-// beganAfter reports whether the cluster was created anew after the backup was taken. A recovery does not use the data of such a
-// cluster.
+// beganAfter reports whether the cluster was created from scratch after backup b was taken. A recovery does not use the data
+// of such a cluster.
 //
-// A different cluster ID with a lower revision does not prove this, because the user may have restored an earlier moment on
-// purpose. See [View.CheckNotLost].
+// A cluster does not count as newly created merely because it has a different ID and a lower revision than b. The user may
+// have restored it to an earlier point in time on purpose. See [View.CheckNotLost].
 func (s *State) beganAfter(b *Backup) bool {
 	if s.UID != "" {
 		return s.InstalledAt.After(b.Started) || s.otherInstallation(b.state())

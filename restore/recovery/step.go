@@ -110,7 +110,8 @@ func (k Kind) Limit(size int64) time.Duration {
 		return 3*time.Minute + transfer
 	case AwaitAPIServer:
 		return 7*time.Minute + transfer
-	default: // a fallback: the commands have their own timeouts, with better messages
+	default:
+		// This limit is only a safety net. The step's commands have their own timeouts, which give better error messages.
 		return 15*time.Minute + transfer
 	}
 }

@@ -100,18 +100,21 @@ func (v *View) missing(s *source) []*Unreachable {
 	return filter(v.Unreachable, func(u *Unreachable) bool {
 		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return v.unreachableOf(m) == u })
 		hasAPIServer := slices.ContainsFunc(u.Addresses, func(address string) bool { return r.APIServers[address] })
-		if isStacked && slices.ContainsFunc(u.Addresses, v.wasRemoved) { // a stacked kube-apiserver is removed with its member
+
+		// On a stacked control plane, a host whose etcd member was removed has lost its kube-apiserver too.
+		if isStacked && slices.ContainsFunc(u.Addresses, v.wasRemoved) {
 			hasAPIServer = false
 		}
 		return u.Named || isMember || hasAPIServer
 	})
 }
 
-// mayHaveJoined returns the members that may have joined after the data to be restored was written.
+// mayHaveJoined returns the members that may have joined the cluster after the data to be restored was written.
 //
-// The candidates come from each host's settings, which list the members at the time when that host joined. If the restored data
-// already includes the host, the list is older than the data. If the data also shows that members were removed, the list may name
-// removed members. In that case, a listed member counts only if the host's kube-apiserver uses it.
+// It takes them from each host's settings, which name the members that existed when that host joined. These settings can be
+// outdated. If the data to be restored already lists the host as a member, the settings are older than the data. If the data
+// also records a removal, the settings may name the removed member. From such settings, mayHaveJoined takes only the members
+// that the host's kube-apiserver uses.
 func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 	isFullySalvaged := s.mode == modeSalvage && v.Salvage != nil && v.Salvage.isComplete()
 	if s.canUseOwnData() || isFullySalvaged {

@@ -15,8 +15,8 @@ func (h *Host) checkCanLoad(s *State) error {
 	return h.checkFreeSpace(s.Size)
 }
 
-// withOldestEtcd returns the hosts that have the oldest etcd version in the group. The first member sets the version of
-// a restored cluster, and an older etcd could not join.
+// withOldestEtcd returns each of the hosts whose etcd is no newer than that of any host in the group. A restore should start
+// on such a host: the first member sets the cluster version, and a member with an older etcd could not join afterward.
 func withOldestEtcd(hosts, group []*Host) []*Host {
 	return filter(hosts, func(h *Host) bool {
 		return !slices.ContainsFunc(group, func(other *Host) bool { return etcdversion.Older(other.Etcd.Server.Version, h.Etcd.Server.Version) })
@@ -31,8 +31,8 @@ func (v *View) restoredStorage(s *source) string {
 	return s.state.Storage
 }
 
-// UnknownVersions returns a warning about hosts whose etcd version is unknown, and may be unable to load the restored
-// data. It returns "" if there is nothing to warn about.
+// UnknownVersions returns a warning about the hosts whose etcd version is unknown, because their etcd may be unable to load
+// the restored data. It returns "" if there is nothing to warn about.
 func (v *View) UnknownVersions(p *Plan) string {
 	s := v.source()
 	unknown := v.where(func(h *Host) bool { return v.shouldVote(h, &s) && h.Etcd.Server.Version == "" })

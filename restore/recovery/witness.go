@@ -27,8 +27,11 @@ func (w Witnesses) Evidence(revision int64) string {
 	return ""
 }
 
-// NeedsWitnesses reports whether a restore would abandon so many hosts that they could form a quorum on their own. Hosts with new
-// addresses count as abandoned, because they may be clones whose originals are still running.
+// NeedsWitnesses reports whether the recovery must look for evidence that the old cluster is still running. It must if a
+// restore would leave out enough members to form a quorum on their own.
+//
+// Unreachable hosts count as left out. So do hosts whose address has changed: such a host may be a clone, and the original
+// may still be running at the old address.
 func (v *View) NeedsWitnesses() bool {
 	s := v.source()
 	isRestore := s.mode == modeRestore || s.mode == modeSalvage
@@ -61,8 +64,9 @@ func (v *View) checkNotAlive(s *source) error {
 		"%s\nto give up the other hosts anyway, first turn them off", hint)
 }
 
-// checkLogins refuses to abandon a host whose sshd answers. --gone overrides this check, because another machine may
-// have taken over the address.
+// checkLogins returns an error if the recovery would leave out a host on which the login fails although sshd answers. Such a
+// host is running, and may have newer data. The user can override this check with --gone, because a different machine may
+// have taken over the host's address.
 func (v *View) checkLogins(s *source) (err error) {
 	for _, u := range v.missing(s) {
 		if u.Refuses && !v.isDeclaredGone(u) {

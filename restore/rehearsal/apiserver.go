@@ -164,7 +164,7 @@ func hasCode(err error, code int) bool {
 // explainList wraps the error of a list request. A missing decryption key is marked as a problem of this host, not of the backup.
 func explainList(t objects.Type, err error) error {
 	err = fmt.Errorf("list %s: %w", t, err)
-	// Kubernetes 1.37 uses the second of these messages.
+	// kube-apiserver has two messages for a value that it cannot decrypt. Kubernetes 1.37 uses the second.
 	if !strings.Contains(err.Error(), "unable to transform key") && !strings.Contains(err.Error(), "data from the storage is not transformable") {
 		return err
 	}

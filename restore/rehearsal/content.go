@@ -68,12 +68,15 @@ const (
 	rangeKeys = 1024    // average number of keys in a range
 )
 
-// snapshotContent sums the digests of the snapshot's live keys. It also returns a sorted sample of the keys, to be used
-// as the borders between ranges. Every key with a large value becomes a border, so that a page has at most one large
-// value.
+// snapshotContent sums the digests of the snapshot's live keys.
+//
+// It also returns a sorted sample of the keys. These keys, the borders, split the key space into the ranges that are later
+// read from the members. Every key with a large value becomes a border, so that no response from a member contains more than
+// one large value.
 func (s *stages) snapshotContent(ctx context.Context) (c contentSum, borders []string, err error) {
 	err = s.snap.DB.ForEachLive(ctx, func(r dbfile.Record) error {
-		if len(r.Key) == 0 { // the marker record of a revision bump
+		// Skip the record that a restore adds to raise (bump) the revision. It has no key.
+		if len(r.Key) == 0 {
 			return nil
 		}
 

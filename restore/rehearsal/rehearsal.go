@@ -146,12 +146,15 @@ const walAllowance = 2 * diskspace.WALSegment
 // Room returns the disk space in bytes that a rehearsal of a snapshot of size bytes needs.
 func (o Options) Room(size int64) int64 {
 	clusters := int64(1)
-	if o.Kubernetes && o.Keep != nil { // the plain and the bumped cluster exist at the same time
+
+	// With these options, two clusters exist at the same time: one restored with a revision bump, and one without.
+	if o.Kubernetes && o.Keep != nil {
 		clusters = 2
 	}
 	members := clusters * int64(o.Members)
 
-	// A drill keeps the survivors' data and the salvaged snapshot while it restores a new cluster.
+	// The stages in o.Then may simulate a loss of quorum. They then need room for a salvaged snapshot and for the surviving
+	// members' old data, in addition to the newly restored cluster.
 	if len(o.Then) > 0 {
 		members += int64(o.Members/2 + 1)
 	}
@@ -191,8 +194,8 @@ func (r *rehearsal) quota() int64 {
 	return max(etcdflags.DefaultQuota, 2*r.snap.Size)
 }
 
-// run runs all stages. If the Keep callback is set, the first cluster stays up while a second cluster rehearses the
-// restore with a revision bump. Keep then receives the first cluster.
+// run rehearses a plain restore. With the Kubernetes option, it then rehearses a restore with a revision bump in a second
+// cluster. If the Keep callback is set, the first cluster stays up in the meantime, and is passed to Keep at the end.
 func (r *rehearsal) run(ctx context.Context) error {
 	bumped := func() error {
 		if !r.Kubernetes {

@@ -14,8 +14,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A sample contains a few keys of each prefix. Keys are chosen by their hash. As a result, every run chooses the same
-// keys, and the sample sees all records of a chosen key.
+// These constants limit the sample of keys that is compared with the restored cluster. The sample has a few keys for each
+// key prefix. Whether a key is sampled depends only on the hashes of the keys. Every run therefore chooses the same keys,
+// and the scan of the db sees every record of a chosen key.
 const (
 	samplePerPrefix = 3
 	samplePrefixes  = 10_000 // maximum number of prefixes; no cluster has that many resource types
@@ -113,7 +114,9 @@ func (s *stages) compareSample(ctx context.Context) (string, error) {
 func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *sampledKey) error {
 	key := w.key
 	if key == "" {
-		return nil // the marker of an earlier bump has no key that can be read
+		// This is the record that an earlier restore added to raise (bump) the revision. It has no key, so it cannot be read
+		// back.
+		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -225,8 +225,9 @@ func (s *stages) compareLeases(ctx context.Context) (string, error) {
 		have[int64(l.ID)] = true
 	}
 
-	// A new leader extends every lease by its full TTL. On a busy host, the election may happen long before we notice
-	// it, so measure the age of the leases from the start of the members.
+	// A lease's countdown starts at the election, because a new leader resets every lease to its full TTL. On a busy host,
+	// this process may notice the election long after it has happened. To be safe, measure the leases' age from the time at
+	// which the members were started.
 	age := s.Now().Sub(s.booted)
 	var present, expired int
 	err = s.snap.DB.ForEachLease(ctx, func(l dbfile.Lease) error {

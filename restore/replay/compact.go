@@ -25,7 +25,8 @@ func (d *db) commitAndCompact(ctx context.Context) (err error) {
 
 	defer func() {
 		if err != nil {
-			d.newest = nil // discard the key index, which is now ahead of the db
+			// The key index already reflects the compaction that has failed, so it no longer matches the db. Discard it.
+			d.newest = nil
 		}
 	}()
 
@@ -60,7 +61,8 @@ func (d *db) updateIndex(ctx context.Context) (stale []int64, _ error) {
 		return nil, err
 	}
 
-	// Include the revision of the last compaction, because that compaction kept the revision's tombstones.
+	// Start at the revision of the previous compaction, not after it. A compaction keeps the tombstones at its own revision,
+	// so these tombstones are still to be removed.
 	from := d.state.finished
 	if d.newest == nil {
 		d.newest = dbfile.NewKeyMap()

@@ -143,9 +143,11 @@ func (f *follower) state() State {
 	return f.db.state
 }
 
-// refresh applies all new changes from the log. It rebuilds the standby if a newer backup exists, or if the log does
-// not continue from the standby's state. The two errors are separate, because a problem with the backups does not stop
-// the standby from following the log.
+// refresh applies all new changes from the change log to the standby db. It rebuilds the standby if a newer backup exists,
+// or if the log does not continue from the standby's state.
+//
+// Problems with the log and problems with the backups are returned as separate errors, because the standby can keep
+// following the log despite a problem with the backups.
 func (f *follower) refresh(ctx context.Context) (logErr, backupErr error) {
 	before := f.catalog
 	if f.db != nil && before != nil {
@@ -163,7 +165,8 @@ func (f *follower) refresh(ctx context.Context) (logErr, backupErr error) {
 		return logErr, cmp.Or(err, f.doubt)
 	}
 
-	// Rebuild the standby only for a new backup, or once for each segment that fails verification.
+	// Rebuild the standby db in only two cases: there is a new backup, or a segment of the change log has failed
+	// verification. The same segment triggers a rebuild only once.
 	stored := storedBackup{f.catalog.Store.String(), newest.ID}
 	logFailed := errors.Is(logErr, fail.ErrVerification) && f.state().Next.Number != f.stuckAt
 	if newest.ID == f.state().Backup && !logFailed || f.refused[stored] != nil {
@@ -200,7 +203,10 @@ func (f *follower) advance(ctx context.Context, d *db, poll bool) error {
 		if err != nil {
 			return err
 		}
-		d.state.Next = index.End.Next() // the default, in case the log has not reached the backup yet
+
+		// Start at the end of the log, unless the loop below finds a part of the log that continues from d's revision. There
+		// is no such part if the log has not caught up with d's backup yet.
+		d.state.Next = index.End.Next()
 		for _, s := range index.Spans {
 			if s.Continues(d.state.Revision) {
 				d.state.Next = s.Position(d.state.Revision)

@@ -91,8 +91,8 @@ func (f *follower) place(ctx context.Context, d *db, path string) error {
 	return atomicfile.Sync(dir)
 }
 
-// adopt makes d the follower's db. From now on, each commit stores the state and is synced. A commit also waits while a
-// restore copies the file.
+// adopt makes d the db that the follower keeps up to date. From now on, each commit also writes d.state into the db, and is
+// synced to disk. If a restore is copying the db file, the commit waits until the copy is done.
 func (f *follower) adopt(ctx context.Context, d *db) {
 	f.close()
 	f.db = d

@@ -32,7 +32,8 @@ const (
 	// reportTimeout limits the time to store a report. The follower applies no changes during that time.
 	reportTimeout = 10 * time.Second
 
-	// maxReports limits the number of reports in a store that does not allow deletion.
+	// maxReports is the number of stored reports at which a follower stops adding more. Followers delete their old reports,
+	// but a store may forbid deletion.
 	maxReports = 16
 )
 

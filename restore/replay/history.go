@@ -161,8 +161,8 @@ func (h *History) Now() (*Moment, error) {
 // not continue from the newest backup.
 func (h *History) End() (*Moment, time.Time) {
 	revision, until, unsigned := h.end()
-	// If the log ends with unsigned segments, its end time includes them, but the revision does not. Use the time of the
-	// newest backup instead.
+	// If the log ends with unsigned segments, the returned revision stops before them, but the log's end time does not. That
+	// time would be too late for the revision, so return the time of the newest backup instead.
 	if unsigned != nil {
 		until = h.backups[len(h.backups)-1].Started
 	}
@@ -182,8 +182,8 @@ func (h *History) end() (revision int64, until time.Time, unsigned error) {
 	return revision, until, unsigned
 }
 
-// Complete returns the time up to which all of the cluster's writes can be restored, from [History.Now] or else from
-// the newest backup.
+// Complete returns the time up to which all of the cluster's writes can be restored. The time comes from the change log if
+// the log extends beyond the newest backup (see [History.Now]). Otherwise it is the start time of the newest backup.
 func (h *History) Complete() time.Time {
 	newest := h.backups[len(h.backups)-1]
 	for _, s := range slices.Backward(h.spans) {
@@ -229,8 +229,9 @@ func (h *History) Lost(revision int64) error {
 			reached = s.Last
 			damage = s.Damage
 		case s.First-1 > reached && isNewest:
-			// If the recording of changes has missed revisions, it takes a backup before it resumes. A gap after the
-			// newest backup therefore means that stored segments were lost.
+			// If etcdha misses revisions while it records the change log, it takes a backup before it resumes. Every such
+			// gap is thus followed by a backup. This gap comes after the newest backup, so it must have another cause:
+			// stored segments were lost.
 			missing := holeError(reached+1, s.First-1)
 			damage = cmp.Or(damage, h.damage, missing)
 		}

@@ -21,9 +21,9 @@ type Moment struct {
 	// Backup is the newest backup at or before Revision. If it is damaged, [Moment.Build] replaces it with an older backup.
 	Backup *snapshot.Backup
 
-	// Uncaptured is set if the change log was lagging behind the cluster at the requested time. The cluster may then
-	// already have been past Revision. The value is the time at which the log finally recorded the revisions after
-	// Revision.
+	// Uncaptured is non-zero if the change log was lagging behind the cluster at the time that the user asked for. At that
+	// time, the cluster may already have had writes after Revision. Uncaptured is the time at which these writes were
+	// finally recorded in the log.
 	Uncaptured time.Time
 
 	// Others are additional revisions that match the requested time, because the clock of the host that wrote the change

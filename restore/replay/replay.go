@@ -125,8 +125,9 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 // usualHashGap is the usual time between two HashKVs in the change log. The actual gap is longer for a large db.
 const usualHashGap = 5 * time.Minute
 
-// isNearTarget reports whether a HashKV with the given time may be the last HashKV of the replay. Earlier HashKVs are
-// skipped, because each comparison reads the whole db. isNearTarget also updates d.lastHashTime.
+// isNearTarget reports whether a HashKV that was recorded at the given time may be the last HashKV before the replay ends.
+// The replay compares the db only with such HashKVs, because each comparison reads the whole db. isNearTarget also updates
+// d.lastHashTime.
 func (d *db) isNearTarget(at time.Time) bool {
 	gap := max(at.Sub(cmp.Or(d.lastHashTime, at)), usualHashGap)
 	d.lastHashTime = at

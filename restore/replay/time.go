@@ -52,7 +52,9 @@ func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog
 	for _, s := range h.spans {
 		bases := h.bases(s, s.Last)
 		for len(bases) > 1 && h.dateOf(bases[len(bases)-1]).IsZero() && at.Before(bases[len(bases)-1].Started) {
-			bases = bases[:len(bases)-1] // a backup that is dated in the future cannot mark the start of the span
+			// The oldest backup determines from which time on this part of the log can be restored. This backup's date is in
+			// the future, so use the next backup instead.
+			bases = bases[:len(bases)-1]
 		}
 		if len(bases) == 0 || at.Before(bases[len(bases)-1].Started) {
 			continue
@@ -62,7 +64,8 @@ func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog
 		for _, r := range readings {
 			r.Revision = max(r.Revision, revisionOf(bases[len(bases)-1]))
 
-			// While no changes were being recorded, a backup may have recorded a newer revision.
+			// If changes were not being recorded at the requested time, the log's revision may be outdated. A backup that
+			// had finished by that time may show a newer revision.
 			i := slices.IndexFunc(bases, func(b *snapshot.Backup) bool { return !b.Finished.After(at) })
 			if i >= 0 && !r.Late.IsZero() && len(readings) == 1 {
 				r.Revision = max(r.Revision, revisionOf(bases[i]))

@@ -24,10 +24,11 @@ func (h *History) VerifyReachable(ctx context.Context) (size int64, _ error) {
 	return 0, h.damage
 }
 
-// Proofs returns one moment for each span of the log. Building these moments replays the whole log and compares every HashKV.
+// Proofs returns one [Moment] for the end of each span (unbroken part) of the change log. Building all these moments
+// verifies the log: it replays the changes and compares every HashKV.
 //
-// Each moment starts from the span's oldest backup that can be decrypted. Earlier changes are skipped, because their
-// encryption keys have been retired.
+// Each replay starts from the span's oldest backup that can be decrypted. The changes before that backup are not verified,
+// because they were encrypted to keys that have been retired.
 func (h *History) Proofs(ctx context.Context) (moments []*Moment, _ error) {
 	for _, s := range h.spans {
 		bases := h.bases(s, s.Last-1)

@@ -8,8 +8,9 @@ var (
 	startAPIServer = []string{"etcdha host start apiserver"}
 )
 
-// apiServerFile is a shell expression for the path of a stopped kube-apiserver's manifest or systemd unit. The shell
-// has to decide, because it is hard to see from another host which of the two is in use.
+// apiServerFile is a shell expression that yields the path of a stopped kube-apiserver's static pod manifest, or else the
+// path of its systemd unit. The choice is made when the command runs, because the host that generates the runbook cannot
+// easily tell how another host runs kube-apiserver.
 const apiServerFile = `"$(ls /etc/kubernetes/kube-apiserver.yaml 2>/dev/null || systemctl show -p FragmentPath --value kube-apiserver)"`
 
 // rewireCommand returns the command that sets the etcd servers of a stopped kube-apiserver. The arguments must already

@@ -166,8 +166,9 @@ func (c *Cluster) dataLost() Disaster {
 }
 
 const (
-	// newest is the restore source that selects the end of the change log, or the newest backup if no changes were
-	// captured. Only one host runs the restore, so that all members get the same data.
+	// newest holds the arguments that make a restore use the newest data: the end of the change log, or the newest backup if
+	// no later changes were recorded. The runbook runs this restore on only one host, so that all members end up with the
+	// same data.
 	newest = `now --cluster="$LINEAGE"`
 
 	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. Add that flag to each " +
@@ -184,10 +185,11 @@ func (c *Cluster) lineageSetting() string {
 // has several lineages.
 func (c *Cluster) backupSetting() string { return "BACKUP=" + c.Backup.ID }
 
-// waitCommand returns a command that waits until etcd has a leader. On timeout, the command prints the end of etcd's
-// log and fails.
+// waitCommand returns a command that waits until etcd has a leader. On timeout, the command prints the end of etcd's log and
+// fails.
 //
-// The command must not start another shell program, because a rehearsal defines etcdha as a shell function.
+// The command must not call etcdha from a separate shell process, such as "sh -c". When the runbook is tested, etcdha is a
+// shell function, and that process would not have it.
 func waitCommand(flags string) string {
 	return "(for try in $(seq 90); do etcdha member status" + flags + " && exit; sleep 2; done; etcdha host log etcd; false)"
 }
@@ -209,14 +211,16 @@ func (c *Cluster) namespaceDeleted() Disaster {
 	}
 }
 
-// removeNow is the step that deletes now.db. It is a separate step, because the pipeline in the previous step can hide a failure.
+// removeNow is the step that deletes the temporary snapshot file now.db. The deletion is not simply appended to the previous
+// step: that step has a shell pipeline, which can hide a failure, so the file would be deleted even then.
 var removeNow = Step{
 	Note: "When the objects are restored, remove the file, because it contains every Secret.", On: OneAPIServer,
 	Commands: []string{"rm -f now.db"},
 }
 
 const (
-	// saveNow saves a snapshot to the local file now.db. It bypasses the store, where the snapshot would not be encrypted.
+	// saveNow saves a snapshot to the local file now.db. It clears ETCDHA_STORE, because the command would otherwise also
+	// put an unencrypted snapshot into the store.
 	saveNow = "ETCDHA_STORE= etcdha snapshot save now.db"
 
 	exampleRevision = "REVISION=48213100"

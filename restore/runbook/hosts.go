@@ -90,8 +90,8 @@ func (c *Cluster) hostsLost() Disaster {
 	return d
 }
 
-// withService adds instructions for reinstalling the etcdha service on new hosts. They are a note and not a step,
-// because the daemon may run elsewhere.
+// withService adds instructions for reinstalling the etcdha service on new hosts. It adds them to the introductory text
+// rather than as a step, because they do not always apply: the service may run on a host that was not lost.
 func (c *Cluster) withService(d Disaster) Disaster {
 	line := "etcdha init"
 	if len(c.valuesOf("STORE")) > 1 {

@@ -80,8 +80,9 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 	}
 }
 
-// addDirectories records the data and WAL directories of the member on this host. It takes them from the member's
-// setup, or else from its running process. Without a local member, the data directory is fallback or the default.
+// addDirectories records the data and WAL directories of the member on this host. It takes them from the member's etcd
+// flags, or else from its running process. If this host has no member, the data directory is the parameter named fallback
+// or, if that is "", the default directory.
 func (c *Cluster) addDirectories(s *etcdflags.Setup, fallback string) {
 	if s.Owner().Cluster == c.ID || c.Installer != nil {
 		c.DataDir = s.DataDir()

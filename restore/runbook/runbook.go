@@ -29,7 +29,8 @@ type Cluster struct {
 	Etcd    Service             // how the hosts run etcd
 	Assumed []string            // facts that etcdha had to assume, as text for the reader
 
-	Installer *installer.Installer // the installer that runs etcd, or nil; replaces the Etcd field
+	// Installer is the Kubernetes installer that runs etcd, or nil. If it is set, it is used instead of the Etcd field.
+	Installer *installer.Installer
 
 	Kubernetes bool     // true if etcd stores Kubernetes objects
 	APIServers []string // hosts that run a kube-apiserver

@@ -145,8 +145,9 @@ var assignment = regexp.MustCompile(`^[A-Z]+=\S*$`)
 
 var initialClusterFlag = regexp.MustCompile(`--initial-cluster=(\S+)`)
 
-// waitAndStartMember waits until a command has ended. If the command writes the start file of m in the meantime, it
-// starts that member.
+// waitAndStartMember waits until the channel is closed, which signals that a runbook command has ended. If the command is
+// "etcdha member join", it writes the etcd flags for m to a file while it runs; see [runner.startFile]. waitAndStartMember
+// then starts the member m.
 func (t *runner) waitAndStartMember(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
 	file := t.startFile(m)
 	defer func() { _ = os.Remove(file) }() // a later command must not find the old file

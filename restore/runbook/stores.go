@@ -87,8 +87,8 @@ func (c *Cluster) valuesOf(name string) (values []string) {
 	return values
 }
 
-// inspectCommand returns the command that shows the state of a data directory. If the command has store flags, it also
-// needs --dry-run, or it would save a backup to the store.
+// inspectCommand returns the command that shows the state of a data directory: "etcdha restore salvage". If it is given a
+// store, that command saves a backup there. So whenever inspectCommand adds store flags, it also adds --dry-run.
 func (c *Cluster) inspectCommand() string {
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir)
 	if c.storeFlags == "" {

@@ -36,8 +36,10 @@ func newBase(c *check, h *history) *base {
 	return b
 }
 
-// rewind moves the base back to the last revision whose raft index is known (an [anchor]), so that the later raft entries
-// are applied again. It does nothing unless these entries are sure to have the same effect as when etcd applied them.
+// rewind moves the base (the state from which the replay starts) back to an earlier revision. It picks the last revision for
+// which the raft entry that wrote it is known; see [anchor]. The entries after that entry will then be applied again.
+//
+// rewind does nothing unless these entries are sure to have the same effect as when etcd first applied them.
 func (b *base) rewind(h *history) {
 	c := b.check
 	a, _ := c.anchorsAround(b.revision)
@@ -127,8 +129,9 @@ func (p *Plan) sharesIndexes(b *base) bool {
 	return len(b.check.anchors)+len(b.entries) > 0 && slices.ContainsFunc(p.Members, isListed)
 }
 
-// markDivergence records the index up to which the raft log cannot be trusted. The log and a db diverge if a member has
-// run while a part of its log was missing.
+// markDivergence sets p.history.diverged, the raft index up to which the log may differ from the entries that a db has
+// applied. The log cannot be trusted up to that index. Such a difference arises if a member was started after it had lost
+// part of its log.
 func (p *Plan) markDivergence() {
 	h := p.history
 	for _, t := range p.trees() {
@@ -139,7 +142,8 @@ func (p *Plan) markDivergence() {
 	}
 }
 
-// belongs reports whether a tree is known to belong to this cluster, judging by the ids in its data directory or by its records.
+// belongs reports whether the db that c has checked is known to belong to this cluster. The evidence is either the ids in
+// the db's data directory, or the db's records.
 func (p *Plan) belongs(c *check) bool {
 	if p.isOwn(c.file) {
 		return true
@@ -150,8 +154,8 @@ func (p *Plan) belongs(c *check) bool {
 	return c.fitsLog() || slices.ContainsFunc(c.others, func(t *tree) bool { return p.isOwn(t.file) })
 }
 
-// isOwn reports whether f is in the data directory of one of the cluster's members. A directory without a cluster id
-// qualifies only if it has the newest log.
+// isOwn reports whether f is in the data directory of one of the cluster's members. If a directory's cluster id is unknown,
+// the directory counts as a member's only if its raft log is the newest among all the given directories.
 func (p *Plan) isOwn(f *dbFile) bool {
 	return slices.ContainsFunc(p.Members, func(m *Member) bool {
 		return (m.Cluster != 0 || m == p.Members[0]) && slices.Contains(m.dbs, f)

@@ -103,7 +103,9 @@ func (b *builder) add(r dbfile.RawRecord) {
 		b.orphans[string(r.Key)] = r.Lease
 	}
 
-	if r.Main < b.revision { // an out-of-order record modifies a page that was already written
+	// A record that arrives out of order makes bbolt modify a page that it has already written. Count that page toward the
+	// size of the next commit.
+	if r.Main < b.revision {
 		b.pending += os.Getpagesize()
 	}
 	b.revision = max(b.revision, r.Main)

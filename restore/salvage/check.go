@@ -68,9 +68,9 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 	}
 	c.revision = max(c.previous.Main, m.CompactRevision, 1)
 
-	// The newest record of a db should not be older than its last compaction. The exception is etcd before 3.5.16, where
-	// a compaction could remove the newest record. Kubernetes never compacts that far, so the exception does not apply to
-	// its dbs.
+	// A db is incomplete if its newest record is older than its last compaction. There is one exception: in etcd before
+	// 3.5.16, a compaction could remove the newest record. Kubernetes never compacts up to the newest revision, so the rule
+	// holds for a Kubernetes db with any etcd version.
 	if c.previous.Main < m.CompactRevision && m.CompactRevision > 1 && (m.StorageVersion != "" || c.kubernetes) && !c.missing.has(noEnd) {
 		c.contradict(1, noEnd, "the db is incomplete: it ends at revision %d, before the revision of its last compaction",
 			c.previous.Main)
@@ -143,7 +143,9 @@ func (c *checker) checkVersion(r dbfile.Record) {
 	case r.Version == 1 && r.CreateRevision != r.Main:
 		before = r.Main
 		fits = false
-	case r.Main < c.FinishedCompact: // a compaction leaves one put for each key
+	case r.Main < c.FinishedCompact:
+		// The record is older than the last finished compaction. Among such records, a key can have only one, and it must be
+		// a put.
 		fits = before == 0 && !r.Tombstone
 		before = 0
 	case r.Main <= c.CompactRevision, len(gaps) > 0 && gaps[0].First <= r.Main: // the key's previous record may be compacted or lost

@@ -27,8 +27,10 @@ func (a anchor) canPrecede(b anchor) bool {
 	return a.index <= b.index && b.revision-a.revision <= int64(b.index-a.index)
 }
 
-// dropFalseAnchors removes anchors from the end of c.anchors until the last one is consistent with next. A false anchor
-// arises if a record was written before the raft log begins, and an entry in the log repeats the same put.
+// dropFalseAnchors removes anchors from the end of c.anchors until the last remaining anchor can precede next.
+//
+// An [anchor] links a db record to the raft entry that wrote it, by matching the key and value. The link is false if the
+// record is older than the raft log, and an entry in the log happens to put the same key and value again.
 func (c *check) dropFalseAnchors(next anchor) {
 	for len(c.anchors) > 0 && !c.anchors[len(c.anchors)-1].canPrecede(next) {
 		c.anchors = c.anchors[:len(c.anchors)-1]
@@ -69,7 +71,9 @@ func (c *checker) findInLog(r dbfile.Record, previousRevision int64) bool {
 	isOwnCreation := put.expects == 0 && r.Version == 1 && previousRevision == 0
 	switch {
 	case put.index == 0, put.expects >= r.Main, put.expects == 0 && r.Version > 1:
-	case isOwnUpdate, c.history.covers(a.index, c.RaftIndex): // a gap in the log could hide an identical put
+	case isOwnUpdate, c.history.covers(a.index, c.RaftIndex):
+		// The entry is known to have written r. Either its condition names the key's previous revision, or the log has no
+		// gap after the entry. A gap could hide another entry with an identical put.
 		c.dropFalseAnchors(a)
 		c.anchors = append(c.anchors, a)
 	case isOwnCreation && (last.index == 0 || last.canPrecede(a)):
@@ -115,14 +119,15 @@ func (c *checker) mustBeLogged(revision int64) (among entries, ok bool) {
 	return c.history.after(max(before.index, 1) - 1).upTo(after.index), true
 }
 
-// maxPatches limits the number of damaged records for which the log is searched. A db with more differences belongs to
-// another history, or is mostly destroyed.
+// maxPatches is the maximum number of damaged db records whose original put is looked up in the raft log. If more records
+// differ from the log, the db either comes from a different history or is mostly destroyed.
 const maxPatches = 64
 
-// checkValues creates patches for the records that differ from their put in the raft log.
+// checkValues finds the db records that differ from the corresponding put in the raft log, and creates patches that repair
+// them from the log.
 //
-// Where the raft term changes, the db may be right and the log wrong. If etcd restarts after losing the end of its log,
-// it writes new entries at the lost indexes. It does not apply these entries, because the db has already passed their
+// Near a change of the raft term, the db may be right and the log wrong. If etcd restarts after losing the end of its log,
+// it writes new entries at the lost indexes. etcd does not apply these entries, because the db has already passed their
 // indexes.
 func (c *checker) checkValues(ctx context.Context) error {
 	if !slices.ContainsFunc(c.unlogged, func(r Revisions) bool { _, must := c.mustBeLogged(r.Last); return must }) {
@@ -211,7 +216,10 @@ func (c *checker) checkEnd(ctx context.Context) error {
 
 	// Find the point after which every successful write must have left a record.
 	since, _ := c.anchorsAround(noEnd)
-	if c.file.isSnapshot { // a snapshot's last anchor may be false: another history can end with the same put
+
+	// For a snapshot file, do not start from the last record that matches a raft entry. The snapshot may come from a
+	// different history that happens to end with the same put.
+	if c.file.isSnapshot {
 		since = anchor{}
 	}
 	if since.revision < c.CompactRevision {
@@ -219,8 +227,8 @@ func (c *checker) checkEnd(ctx context.Context) error {
 	}
 	since.index = max(since.index, c.diverged, h.ruleChanges.upTo(c.RaftIndex).lastIndex())
 
-	// Check only the entries after the last gap in the log. A missing entry could be the reason why a write was
-	// compacted or refused.
+	// Check only the entries after the last gap in the raft log. A write before the gap may have no record in the db for a
+	// good reason: one of the missing entries may have compacted it, or made etcd refuse it.
 	applied := h.after(since.index).upTo(c.RaftIndex)
 	afterGap := sort.Search(len(applied), func(i int) bool { return h.covers(applied[i].Index, applied.lastIndex()) })
 	applied = applied[afterGap:]
@@ -234,7 +242,8 @@ func (c *checker) checkEnd(ctx context.Context) error {
 	}
 
 	return applied.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
-		if c.RaftTerm != 0 && e.Term > c.RaftTerm { // etcd skipped this entry instead of applying it
+		// An entry from a later term than the db's last applied entry was never applied to this db: etcd skipped it.
+		if c.RaftTerm != 0 && e.Term > c.RaftTerm {
 			return
 		}
 		if !orphaned[r.LeaseRevoke.GetID()] && !slices.ContainsFunc(writesOf(r), func(w write) bool { return c.lacks(w, since.revision) }) {

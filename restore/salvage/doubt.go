@@ -72,7 +72,7 @@ func (c *check) hasLease(h *history, id int64, index uint64) bool {
 	return id == 0 || exists && !span.endedBefore(index)
 }
 
-// apply removes the keys that w is certain to overwrite or delete.
+// apply removes a key from the set if the write w is certain to overwrite or delete the key's damaged value.
 func (all doubts) apply(w write, hasLease bool) {
 	if len(w.end) > 0 && w.expects == unconditional {
 		maps.DeleteFunc(all, func(key string, _ doubt) bool { return w.deletes(key) })

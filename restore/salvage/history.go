@@ -57,7 +57,8 @@ func compareLogs(a, b *log) (overlap, fork bool) {
 			continue
 		}
 
-		// Entries of term 1 may differ, because each member writes them itself.
+		// Two entries with the same index and term must have the same data. Term 1 is an exception, because each member
+		// writes those entries itself when it bootstraps.
 		dataConflicts := e.Term == other.Term && e.Term > 1
 		commitsConflict := e.Term != other.Term && e.committed && other.committed
 		if dataConflicts || commitsConflict {
@@ -80,7 +81,8 @@ func joinLogs(logs ...*log) *history {
 		h.bootstrapped = h.bootstrapped || l.bootstrapped
 	}
 
-	// Walk backward from the end of the log, so that each accepted entry can confirm its predecessor.
+	// Walk backward from the end of the log. Each entry knows the term of the entry before it, so an accepted entry shows
+	// which of the candidates for the preceding index is the right one.
 	slices.SortFunc(all, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(b.previous, a.previous))
 	})
@@ -131,8 +133,8 @@ func (h *history) buildIndex(ctx context.Context) error {
 }
 
 func (h *history) addWrite(index uint64, w write) {
-	// Each entry adds at most one revision. If a write expects a revision that is higher than its own raft index, the log
-	// therefore cannot have started with an empty db.
+	// Each raft entry adds at most one revision, so a cluster that started empty never has a revision above its raft index.
+	// If the condition of a write names such a revision, the cluster did not start with an empty db.
 	if w.expects > int64(index) {
 		h.bootstrapped = false
 	}

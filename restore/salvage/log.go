@@ -194,8 +194,9 @@ func (l *log) append(f frame, loaded *raftpb.Entry) error {
 		l.runStart = n
 	}
 
-	// Term 1 holds the entries that add the initial members. A restored cluster also has these entries, but a raft
-	// snapshot follows them, and its db did not start empty.
+	// Term 1 holds the entries that add the initial members. A log that has all of them normally goes back to an empty db.
+	// The exception is a restored cluster: it has the same entries, but its db did not start empty. It is recognized by the
+	// raft snapshot that follows these entries.
 	if e.previous == 1 && e.Term > 1 {
 		l.bootstrapped = l.entries[l.runStart].Index == 1 && !l.restored
 	}
@@ -216,7 +217,10 @@ func (l *log) commitUpTo(index uint64) {
 func (l *log) addSnapshot(at Position) {
 	l.restored = l.restored || at.Term == 1
 	l.snapshot = max(l.snapshot, at.Index)
-	if at.Compare(l.last) > 0 { // the leader has sent its db in place of entries
+
+	// A raft snapshot beyond the end of the log means that the leader has sent its db to this member, instead of the entries
+	// that the member lacked.
+	if at.Compare(l.last) > 0 {
 		l.entries = l.entries.upTo(at.Index)
 		l.last = at
 		l.runStart = len(l.entries)

@@ -41,14 +41,15 @@ func (m *merge) confirms(r dbfile.Record) bool {
 	return slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file && other.digests.has(r) })
 }
 
-// addsNothing reports whether the other trees would make no difference to the check of this tree.
+// addsNothing reports whether checking m's tree together with the other trees would give the same result as checking it
+// alone.
 func (m *merge) addsNothing() bool {
 	canConfirm := m.ownCheck.unverified > 0 && slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file })
 	return !m.needsVote && !canConfirm && !m.lacksBeginning()
 }
 
-// unusableRevisions returns the revisions that the other tree cannot supply, because its records may differ from what
-// m's tree should contain.
+// unusableRevisions returns the revisions for which m must not take records from the other tree. At these revisions, the
+// other tree's records may differ from the records that belong in m's own tree.
 func (m *merge) unusableRevisions(other *tree) ranges {
 	unusable := slices.Clone(other.ownCheck.missing)
 	unusable.add(other.last+1, noEnd)
@@ -191,8 +192,8 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 
 // compareDamage returns 1 if only b looks damaged, -1 if only a looks damaged, and 0 otherwise.
 //
-// It also returns 0 if the two values begin with different bytes. The seemingly intact value may then have lost the
-// prefix that marks a Kubernetes value. Without that prefix, its damage would go unnoticed.
+// It also returns 0 if the two values begin with different bytes. Damage is recognized only in values that begin with a
+// Kubernetes prefix. The value that looks intact may therefore be a damaged value that has lost this prefix.
 func compareDamage(a, b dbfile.Record) int {
 	beginsAlike := func(sound, damaged dbfile.Record) bool {
 		return bytes.HasPrefix(sound.Value, damaged.Value[:len(protobufMagic)])

@@ -107,14 +107,15 @@ func (p *partial) addScanned(r dbfile.Record) {
 		return
 	}
 
-	// The tree is intact at this revision but lacks the record, so the key was later deleted or overwritten.
+	// r was found in the raw pages, but is not in the db's tree. If the tree has lost nothing at r's revision, the key must
+	// have been deleted or overwritten later, so treat r as a deletion.
 	if !p.missing.has(r.Main) {
 		r.Tombstone = true
 	}
 	p.newest.set(r)
 
-	// The record of a put stores its revision twice, so a damaged revision would be noticed. The record of a deletion
-	// stores it only once, so that revision is not trusted.
+	// Only a put may raise the newest known revision. The record of a put stores its revision twice, so damage to the number
+	// would be noticed. The record of a deletion stores its revision only once.
 	if !r.Tombstone {
 		p.revision = max(p.revision, r.Main)
 	}

@@ -76,7 +76,10 @@ func openMachine(db string) (*machine, error) {
 	options := apply.ApplierOptions{
 		Logger: etcdLog, KV: m.kv, AlarmStore: m.alarms, AuthStore: m.auth, Lessor: m.lessor, Cluster: cluster, RaftStatus: offline{},
 		ConsistentIndex: cindex.NewConsistentIndex(m.be), TxnModeWriteWithSharedBuffer: true, Backend: m.be,
-		QuotaBackendBytesCfg: -1, // no quota: if the cluster exceeded its quota, the log contains the alarm
+
+		// Disable the quota. If the original cluster exceeded its quota, the raft log contains the NOSPACE alarm, and the
+		// replay raises it from there.
+		QuotaBackendBytesCfg: -1,
 	}
 	m.applier = apply.NewUberApplier(options)
 	options.AlarmStore = new(v3alarm.AlarmStore)
@@ -132,9 +135,11 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 
 // putsOnlyNested reports whether all puts of a transaction are in nested transactions.
 //
-// Before 3.5.33, 3.6.14 and 3.7.1, etcd accepted such a transaction despite a NOSPACE alarm. The log does not record the
-// etcd version, so a salvage always accepts it. This is acceptable for newer versions too: they rarely log such a
-// transaction during the alarm, and the error that they return does not promise that nothing was written.
+// Before 3.5.33, 3.6.14 and 3.7.1, etcd applied such a transaction even during a NOSPACE alarm. Newer versions refuse it.
+// The raft log does not record the etcd version, so a salvage always applies it.
+//
+// That is tolerable even if a newer etcd refused the transaction. Newer versions rarely write such a transaction to the log
+// during the alarm. When they do, the error that the client gets does not promise that nothing was written.
 func putsOnlyNested(txn *etcdserverpb.TxnRequest) bool {
 	return txn != nil && !slices.ContainsFunc(slices.Concat(txn.GetSuccess(), txn.GetFailure()), func(op *etcdserverpb.RequestOp) bool {
 		return op.GetRequestPut() != nil

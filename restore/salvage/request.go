@@ -81,9 +81,11 @@ func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserve
 	return all
 }
 
-// canFail returns a predicate that reports whether an operation could make the whole transaction fail. target is the
-// operation that the caller examines. If the transaction could fail, target alone does not show whether its write took
-// effect.
+// canFail returns a predicate for the operations of a transaction. The predicate reports whether an operation could make the
+// whole transaction fail.
+//
+// The caller wants to know whether one operation of that transaction, the parameter named target, took effect. If the
+// predicate is true for any operation, looking at target alone cannot answer this.
 func canFail(target *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
 	return func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()
@@ -137,10 +139,11 @@ func putDigest(key, value []byte, lease int64) uint64 {
 	return maphash.Comparable(digestSeed, [...]uint64{maphash.Bytes(digestSeed, key), maphash.Bytes(digestSeed, value), uint64(lease)})
 }
 
-// isV2Request reports whether an encoded request is for etcd's v2 store, where members before 3.6 also keep their attributes.
+// isV2Request reports whether an encoded request is for etcd's v2 store. Before etcd 3.6, members also keep their own
+// attributes in that store.
 //
-// Only such requests have protobuf field 2. In a plain v2 request, the field is the method. In an InternalRaftRequest,
-// it is the wrapped v2 request.
+// A v2 request is recognized by protobuf field number 2, which no other request has. In a plain v2 request, that field holds
+// the method. In an InternalRaftRequest, it holds the wrapped v2 request.
 func isV2Request(data []byte) bool {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)

@@ -100,7 +100,9 @@ func (d digests) has(r dbfile.Record) bool {
 //
 // Cluster ids cannot prove that dbs are related, because a restored cluster may reuse the old ids.
 func (d digests) compare(other digests) (related, differs bool) {
-	const maxScore = 2 // large enough to outweigh a single damaged record
+	// Each matching record raises the score by one, and each differing record lowers it by one. The score stays within
+	// ±maxScore, so the newest records decide. A limit of 2 keeps a single damaged record from changing the outcome.
+	const maxScore = 2
 	score := 0
 	for _, own := range d {
 		for len(other) > 0 && other[0].compare(own) < 0 {

@@ -69,15 +69,17 @@ type Plan struct {
 	Entries  int      // number of log entries to apply; each adds at most one revision
 	Last     Position // last raft entry in the result, or zero if unknown
 
-	// LaterData reports whether a [Partial] result would contain later writes than the planned exact result.
+	// LaterData reports whether the files hold writes that are newer than the planned result. The planned result is exact,
+	// that is, a state that the cluster really had. Only a [Partial] result could include the newer writes.
 	LaterData bool
 
 	// Unverified is the number of values that exist in only one db. A db has no checksums, so corruption of these
 	// values can go unnoticed.
 	Unverified int
 
-	// Doubtful lists up to 10,000 keys whose newest value is an unverified Kubernetes object that is malformed or has
-	// lost a sector. The snapshot omits these keys, and the verdict becomes [Partial].
+	// Doubtful lists up to 10,000 keys whose newest value looks damaged. Such a value is a Kubernetes object that is
+	// malformed or has lost a disk sector, and that no second copy confirms. The snapshot omits these keys, and the verdict
+	// becomes [Partial].
 	Doubtful []string
 
 	// OtherKeys is the verdict for all keys that are not in Doubtful.
@@ -202,7 +204,9 @@ func (p *Plan) readDBs(ctx context.Context, o Options) error {
 
 	// Add snapshots until the result reaches the end of the log and has no damaged values.
 	isWhole := func() bool { return p.base.reaches(p.history.last.Index) }
-	if isWhole() && p.base.check == nil { // all data comes from the WAL, which has checksums
+
+	// No snapshot is needed if the raft log alone rebuilds all the data. The WAL has checksums, so no value can be damaged.
+	if isWhole() && p.base.check == nil {
 		return nil
 	}
 	for s := range o.Snapshots(p.Members[0].Cluster) {

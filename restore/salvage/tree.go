@@ -187,7 +187,8 @@ func (t *tree) findLostPages(ctx context.Context) {
 	}
 }
 
-// checkWith checks the tree again, together with the other trees. It records any damage that only this comparison reveals.
+// checkWith repeats the check of t, this time comparing its records with those of the other trees. If the comparison reveals
+// damage that the check of t alone has missed, checkWith records that damage in t.
 func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, error) {
 	m := newMerge(t, all)
 	if m.addsNothing() {
@@ -214,8 +215,9 @@ func (t *tree) beginsLike(ctx context.Context, other *dbfile.File) bool {
 
 func (t *tree) applied() Position { return Position{t.RaftTerm, t.RaftIndex} }
 
-// hasSettings reports whether all buckets that cannot be rebuilt are readable. The lease bucket can be rebuilt from the
-// keys, and a restore replaces the member buckets.
+// hasSettings reports whether the buckets that hold settings, such as users and roles, are readable. It ignores damage to
+// the lease bucket, which can be rebuilt from the keys. It also ignores damage to the member buckets, which a restore
+// replaces.
 func (t *tree) hasSettings() bool {
 	for name := range t.damaged {
 		if name != schema.Lease.String() && name != schema.Members.String() && name != schema.MembersRemoved.String() {

@@ -86,7 +86,8 @@ func (p *Plan) hasLaterData() bool {
 
 func (p *Plan) judgePartial(ctx context.Context) (err error) {
 	files := slices.DeleteFunc(p.files(), func(f *dbFile) bool { return !p.canDonate(f) })
-	// Put the snapshots first. They have a checksum, and the first copy of a record wins.
+	// Move the snapshot files ahead of the members' dbs. If several files contain a record, the first copy is used, and
+	// snapshot files are more reliable because they have a checksum.
 	slices.Reverse(files)
 	p.partial, err = newPartial(ctx, p.fullest, p.history, files)
 	if err != nil {
@@ -151,8 +152,9 @@ func (p *Plan) describeSources() {
 	}
 }
 
-// countVoters fills in the plan's membership fields, and reports whether a majority of the voters have a log with an
-// intact end. During a membership change, a majority of each possible membership is required.
+// countVoters fills in the plan's membership fields. It reports whether a majority of the voters have a raft log that has
+// not lost its last entries. If a membership change was in progress, several member lists may be in effect, and each of them
+// needs such a majority.
 func (p *Plan) countVoters() (hasMajority bool, err error) {
 	now := newMembers()
 	applied := uint64(0)

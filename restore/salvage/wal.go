@@ -67,7 +67,10 @@ func unmarshalStrictly(data []byte, m proto.Message) error {
 func scanWAL(file *os.File, size int64, found func(frame, *walpb.Record)) (used int64, err error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), 64<<10)
 	var sum uint32
-	budget := 4 * size // limits the bytes to read if many words look like the start of a long frame
+
+	// Limit the total number of bytes to read. In a damaged file, many words can look like the header of a long frame, and
+	// each of these frames would be read.
+	budget := 4 * size
 
 	for offset := int64(0); offset < size && budget > 0; {
 		head, err := r.Peek(int(min(sectorSize, size-offset)))

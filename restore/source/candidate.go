@@ -35,7 +35,8 @@ func (a *candidate) readToCompare(ctx context.Context, q Query) (err error) {
 		return err
 	}
 
-	// Unreadable data is only recorded here. If no store has a better copy, the restore reports the error.
+	// If the backup's data is unreadable, note this in the candidate instead of failing. Another store may have a readable
+	// copy. If none has, the restore reports the error later.
 	a.canDecrypt, err = a.Catalog.Decrypts(ctx, a.Backup)
 	if err != nil && !errors.Is(err, seal.ErrNoIdentity) {
 		a.dataErr = fmt.Errorf("the data of backup %s cannot be read: %w", a.Backup.ID, err)
@@ -98,7 +99,10 @@ func (a *candidate) findNow(ctx context.Context, q Query) error {
 	if m == nil && err != nil {
 		return cmp.Or(a.Damage, err)
 	}
-	if m != nil { // the log also continues a suspicious backup
+
+	// Use the end of the change log even if no backup was selected above. The log can also be replayed onto a suspicious
+	// backup, which "latest" skips.
+	if m != nil {
 		a.useMoment(m)
 		a.extendTo(until)
 	}
@@ -138,7 +142,8 @@ func (a *candidate) useMoment(m *replay.Moment) {
 	a.Revision = m.Revision
 }
 
-// extendTo moves Until forward to t, but never past the current time. It ignores a t that comes from a wrong clock.
+// extendTo moves a.Until forward to t, but never past the current time. It ignores t if t is so far in the future that it
+// must come from a wrong clock.
 func (a *candidate) extendTo(t time.Time) {
 	if t.After(a.Until) && !a.Catalog.IsFuture(t) {
 		a.Until = t

@@ -57,13 +57,15 @@ type Query struct {
 // A Choice is the backup, and the captured changes, that a restore would use.
 type Choice struct {
 	Store
-	Backup   *snapshot.Backup
-	Moment   *replay.Moment  // the captured changes after Backup, or nil
-	History  *replay.History // nil if no change log was read
-	Revision int64           // the last revision of Backup and Moment together
+	Backup  *snapshot.Backup
+	Moment  *replay.Moment  // the captured changes after Backup, or nil
+	History *replay.History // nil if no change log was read
 
-	// Until is the time at which the cluster was at Revision, unless the query asked for a specific moment. It is never in
-	// the future. It is zero if all the dates in the store are in the future.
+	// Revision is the revision that a restore reaches: that of Backup, or that of Moment if later changes are replayed.
+	Revision int64
+
+	// Until is the time at which the cluster was at Revision. It does not have this meaning if the query asked for a
+	// specific revision or time. Until is never in the future: if every date in the store is in the future, Until is zero.
 	Until time.Time
 
 	// Passed lists the stores that failed, and the later backups in any store that are unreadable or misdated.
@@ -228,8 +230,9 @@ func (c *Choice) addPassed(a *candidate) {
 	slices.SortStableFunc(c.Later, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
 }
 
-// addDataLoss records in c that a store is damaged, if that store held newer data than the best candidate. Otherwise,
-// choosing an intact store with older data would hide the loss.
+// addDataLoss checks whether the store of candidate a has lost data that is newer than the best candidate's data. If so, it
+// records the error in c. Without that error, the user would get older data from an intact store, and would not learn that
+// newer data was lost.
 func (c *Choice) addDataLoss(q Query, best, a *candidate) {
 	if slices.ContainsFunc(a.found.Passed, best.missesDataOf) {
 		c.Unreadable = cmp.Or(c.Unreadable, a.found.Doubt)

@@ -30,7 +30,9 @@ func (q Query) compare(a, b *candidate) int {
 
 	byRevision := cmp.Compare(a.Revision, b.Revision)
 	if q.HasMoment() {
-		if q.Ref == Now && a.Moment == nil { // the first backup after the moment is the closest to it
+		// Without a change log, each store offers a backup taken after the requested moment. Prefer the lower revision,
+		// because that backup is closer to the moment.
+		if q.Ref == Now && a.Moment == nil {
 			byRevision = -byRevision
 		}
 		isCaptured := func(a *candidate) bool { return a.Moment != nil && a.Moment.Uncaptured.IsZero() }
@@ -71,9 +73,11 @@ func (q Query) usable(all []*candidate) []*candidate {
 	return found
 }
 
-// isSuspiciousElsewhere reports whether b looks trustworthy in its own store, but another store marks it as suspicious.
-// This happens if b's store was lost with the cluster, because the re-created store has no earlier backup to show that b
-// has lost data.
+// isSuspiciousElsewhere reports whether another store marks b as suspicious (as having lost data), although b's own store
+// does not.
+//
+// This happens if b's store was lost together with the cluster, and was then re-created. Data loss is detected by comparing
+// a backup with earlier backups, and the re-created store has none.
 func isSuspiciousElsewhere(b *snapshot.Backup, all []*candidate) bool {
 	if b.Suspicious != "" {
 		return false
@@ -136,8 +140,9 @@ func (s *Stores) selectLineage(ctx context.Context, q Query, all []*candidate) (
 	return nil, newLineagesError(all)
 }
 
-// mayTakeNewest reports whether the newest candidate can be chosen although other stores offer other lineages. If the store
-// with the newest candidate also holds those lineages, it has already compared them and rejected them.
+// mayTakeNewest reports whether the newest candidate can be chosen without asking the user, although other stores have
+// chosen different lineages. It can if its own store holds those lineages too, because the query in that store has already
+// considered and rejected them.
 func (q Query) mayTakeNewest(newest *candidate, found []*candidate) bool {
 	if q.Unattended || newest.Backup.Cluster.Lineage == q.Standby {
 		return true
@@ -163,8 +168,8 @@ func newestOf(found []*candidate) *candidate {
 	return slices.MaxFunc(found, func(a, b *candidate) int { return a.date().Compare(b.date()) })
 }
 
-// date returns the time by which lineages are ordered. The time may be up to an hour in the future. The same limit
-// applies when the lineages of a single store are ordered.
+// date returns the candidate's time, which is used to find the newest lineage among several stores. It accepts a backup's
+// date that is up to an hour in the future, as the ordering of lineages within a single store does.
 func (a *candidate) date() time.Time {
 	if began := a.Backup.Started; began.After(a.Until) && !a.Catalog.IsFarFuture(began) {
 		return began

@@ -52,8 +52,9 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	return snapshot.Checks{check}, nil
 }
 
-// unreadFilesCheck returns the result of the encryption check for a backup whose host files cannot be read. If the last
-// rehearsal found missing keys, that result is repeated, because only the newest report counts.
+// unreadFilesCheck returns the result of the encryption check for a backup whose host files cannot be read. If the previous
+// rehearsal found that encryption keys are missing, it returns that finding again. Only a backup's newest report is
+// consulted, so a new report without the finding would hide it.
 func (s *Source) unreadFilesCheck(ctx context.Context, uses []kubernetes.KeyUse) snapshot.Check {
 	// The error can be ignored, because another check covers unreadable reports.
 	if last, _ := s.Catalog.LatestReport(ctx, s.Backup, snapshot.ReportRehearsal); last != nil {

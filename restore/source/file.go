@@ -25,7 +25,9 @@ type file struct {
 	download   *snapshot.Spool // the content of an object from a bucket, or nil for a local file
 	packed     bool
 	identities *seal.Identities // the keys that decrypt a packed file
-	kubernetes prefixScanner    // scans a packed file while size unpacks it
+
+	// kubernetes looks for Kubernetes keys in a packed file. The size method feeds it the bytes as it unpacks the file.
+	kubernetes prefixScanner
 }
 
 // FromFile returns a Source for a snapshot file. It calls identities only if the file is packed, because loading a private
@@ -112,8 +114,8 @@ func (s *file) size(ctx context.Context) (int64, error) {
 	return f.size, err
 }
 
-// withCopyHint extends a hint that advises unpacking the file manually. For an object in a bucket, it adds the download
-// command.
+// withCopyHint extends the hint of err if the snapshot is an object in a bucket. The existing hint tells the user to unpack
+// the file manually, so withCopyHint puts the command that downloads the object in front of it.
 func (s *file) withCopyHint(err error) error {
 	hasAdvice := errors.Is(err, fail.ErrVerification) && fail.Hint(err) != ""
 	if s.download == nil || !hasAdvice {

@@ -17,7 +17,8 @@ const maxKeyManifests = 20
 //
 // Use the result only for a hint. Do not restore its files automatically, because the CAs may have been rotated since.
 func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) *snapshot.Backup {
-	listed, _ := c.Index(ctx) // an error only costs the hint
+	// Ignore the error. The result is used only for a hint, which is then left out.
+	listed, _ := c.Index(ctx)
 	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
 		isRelated := l.Lineage == b.Cluster.Lineage || b.Origin != nil && l.Lineage == b.Origin.Replaces
 		return !isRelated || l.ID >= b.ID || !l.HasFiles()

@@ -43,7 +43,7 @@ type Ambiguity struct {
 	// Suspicious is the newest backup, if the cluster has taken only suspicious backups for more than a day.
 	Suspicious *snapshot.Backup
 
-	// OtherName is the name under which the backups of the cluster continue.
+	// OtherName is set if the cluster's newer backups are stored under a different cluster name.
 	OtherName *OtherName
 }
 
@@ -72,7 +72,9 @@ func (p LatestPolicy) findNewerName(ctx context.Context, choice *Choice) *OtherN
 		return nil
 	}
 
-	stores := *p.Stores // a copy, so that a slow listing does not exclude a store from the restore
+	// Work on a copy of p.Stores. Read marks a store as failed if it is too slow, and this optional search must not exclude
+	// a store from the restore.
+	stores := *p.Stores
 	found, _ := Read(ctx, &stores, func(ctx context.Context, s Store) (*OtherName, error) {
 		return FindOtherName(ctx, p.Log, s.Catalog, choice.Backup), nil
 	})
@@ -149,6 +151,8 @@ func (p LatestPolicy) isFromOtherCluster(ctx context.Context, choice *Choice, b 
 	if status == nil {
 		return false
 	}
-	continues, _ := choice.Catalog.SameLife(ctx, choice.Backup, status) // after an error, the user has to choose
+
+	// An error counts as false. The backup then stays a possible alternative, and the user has to choose.
+	continues, _ := choice.Catalog.SameLife(ctx, choice.Backup, status)
 	return continues
 }

@@ -34,7 +34,9 @@ func Nearby(ctx context.Context, dir string, open func(ctx context.Context, dir 
 	if parent := path.Dir(dir); len(s.found) == 0 && parent != dir {
 		s.walkFrom(ctx, parent, maxWide)
 	}
-	if len(s.found) == 0 { // last, because it can take the most requests
+
+	// Search three levels deep only as the last resort, because this search can take the most requests.
+	if len(s.found) == 0 {
 		s.walkFrom(ctx, dir, maxWide, maxNarrow, maxNarrow)
 	}
 

@@ -11,8 +11,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// OtherName is a second cluster name in a store, whose backups continue the history of a cluster. This happens when a cron
-// job starts to take the name from a configuration file, or when a copy of the cluster has its own name.
+// OtherName describes backups that continue a cluster's history, but are stored under a different cluster name. This happens
+// if a cron job that takes backups switches to the cluster name from a configuration file. It also happens if a copy of the
+// cluster saves under a name of its own.
 type OtherName struct {
 	Name   string
 	Newest *snapshot.Backup // the newest trusted backup under Name
@@ -29,7 +30,9 @@ type OtherName struct {
 // The search costs one request for each name, and lists only the lineages that have the cluster ID of b.
 func FindOtherName(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, b *snapshot.Backup) *OtherName {
 	other, err := findOtherName(ctx, catalog, b)
-	if err != nil { // credentials may be limited to one name
+
+	// Only log the error. It is expected if the store's credentials give access to only one cluster name.
+	if err != nil {
 		log.Info("cannot look for this cluster's backups under other names", "error", err)
 	}
 	return other
@@ -74,7 +77,9 @@ func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string
 		return nil, nil
 	}
 
-	found, err := other.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}) // the cluster may have been restored since
+	// Find the newest backup under the other name. Search all lineages, because a later restore of the cluster would have
+	// started a new lineage.
+	found, err := other.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +111,10 @@ func findSuccessor(
 		if err != nil {
 			return nil, false, err
 		}
-		if next.Origin != nil && next.Origin.Since.Before(b.Started) { // the lineage's first backups were pruned
+
+		// The lineage may have started before b even if its oldest remaining backup is newer, because its first backups may
+		// have been pruned.
+		if next.Origin != nil && next.Origin.Since.Before(b.Started) {
 			wroteBefore = true
 		}
 		if successor == nil && next.Follows(b.Manifest) {

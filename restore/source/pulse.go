@@ -24,11 +24,14 @@ type Pulse struct {
 	Revision int64
 	End      string    // see [Choice.End]
 	Time     time.Time // according to the clock of the host that wrote it
-	Due      time.Time // when a healthy cluster leaves its next sign of life at the latest; zero if unknown
+
+	// Due is the time by which a healthy cluster will have written its next backup or change to the stores. It is zero if
+	// unknown.
+	Due time.Time
 }
 
-// Pulse returns the cluster's last sign of life. If no changes are captured, the due time is derived from the job records
-// of the daemons.
+// Pulse returns the cluster's last sign of life: its newest backup or recorded change. If the cluster has no change log,
+// [Pulse.Due] is estimated from the interval between the last two scheduled backups, as the daemons' job records show it.
 func (s *Stores) Pulse(ctx context.Context) (Pulse, error) {
 	c, err := s.Choose(ctx, Query{Ref: Now, Unattended: true})
 	if err != nil {
@@ -58,16 +61,19 @@ func (c *Choice) End() string {
 	return c.Until.UTC().Format(time.RFC3339Nano)
 }
 
-// HasBranched reports whether the cluster was reverted to an older state, and has continued in a suspicious lineage after
-// c.Until. The cluster's revision may since have risen above the chosen revision again.
+// HasBranched reports whether the cluster was reverted to an older state, and then kept running. The evidence is a
+// suspicious backup (one that seems to have lost data) in another lineage, taken after c.Until. That backup's revision may
+// be higher than c.Revision, because the reverted cluster has kept writing.
 //
-// A lineage does not count if its revision is less than half of the chosen backup's revision. As in package snapshot,
-// such a lineage is assumed to have started on an empty disk.
+// A backup does not count if its revision is less than half of the chosen backup's revision. As in package snapshot, its
+// cluster is then assumed to have started on an empty disk.
 func (c *Choice) HasBranched() bool {
 	chosen := c.Backup
 	return slices.ContainsFunc(c.Later, func(b *snapshot.Backup) bool {
 		isBranch := !b.Trusted() && b.Cluster.ID == chosen.Cluster.ID && b.Cluster.Lineage != chosen.Cluster.Lineage
-		isBranch = isBranch && !b.IsRivalOf(chosen) // a clone has the same cluster ID
+
+		// A clone also has the same cluster ID, but it is a separate cluster and does not count.
+		isBranch = isBranch && !b.IsRivalOf(chosen)
 		return isBranch && b.Revision >= chosen.Revision/2 && b.Started.After(c.Until)
 	})
 }

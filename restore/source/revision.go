@@ -17,7 +17,8 @@ func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
 	})
 
 	for _, r := range replies {
-		if r.err != nil { // do not skip the store, because the user has not been warned about it
+		// Fail instead of skipping this store. The user has had no warning that the store would be left out.
+		if r.err != nil {
 			return 0, fmt.Errorf("cannot determine the cluster's highest revision: %w", r.err)
 		}
 		highest = max(highest, snapshot.HighestRevision(r.value))

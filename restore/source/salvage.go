@@ -134,7 +134,8 @@ func (s *SalvageSources) backups(ctx context.Context, cluster uint64) iter.Seq[*
 			choice, err := s.stores.Choose(ctx, Query{Ref: snapshot.Latest, Unattended: true, Skip: skip})
 			WarnOfPassed(s.Log, s.stores.Failed[failed:])
 
-			// Do not guess among several lineages, because a clone has different values at the same revisions.
+			// If the stores hold several lineages that could be this cluster's, use no backup rather than guess. A wrong
+			// guess could pick a clone of the cluster, which has different values at the same revisions.
 			if _, isShared := errors.AsType[*snapshot.LineagesError](err); isShared {
 				s.Log.Warn("no backup is used", "error", err, "hint", "add --cluster NAME/LINEAGE")
 			}

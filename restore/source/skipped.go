@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// maxSuspiciousSpan is how long an operator may take to notice a real loss of data. If a cluster keeps producing suspicious
-// backups for longer, its state is probably intended.
+// maxSuspiciousSpan is the time within which an operator is expected to notice that a cluster has lost data. If the
+// cluster's backups keep showing a loss of data for longer than this, the data was probably removed on purpose.
 const maxSuspiciousSpan = 24 * time.Hour
 
 // Outlived returns the newest suspicious backup that the choice skips, if the skipped suspicious backups span more than a

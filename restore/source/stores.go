@@ -33,8 +33,8 @@ type Stores struct {
 	// Failed lists the stores that have failed. They are not queried again.
 	Failed []Passed
 
-	// Limit is how long a store may take for each query. If Limit is 0, a store is abandoned only after another store has
-	// answered.
+	// Limit is the timeout for each query of a store. If Limit is 0, there is no fixed timeout: a slow store is given up on
+	// only after some other store has answered.
 	Limit time.Duration
 
 	Log *slog.Logger
@@ -179,8 +179,8 @@ func (s *Stores) queryContext(ctx context.Context, store Store, answered <-chan 
 	return ctx, cancel
 }
 
-// responds reports whether a store starts to return a listing in time. For a store that is not open yet, it waits for the
-// same time and returns false.
+// responds reports whether a store begins to answer a list request within half of unresponsiveTimeout. If the store has not
+// been opened yet, responds waits for that long and returns false.
 func (s *Stores) responds(ctx context.Context, c *snapshot.Catalog) bool {
 	ctx, cancel := context.WithTimeout(ctx, unresponsiveTimeout/2)
 	defer cancel()

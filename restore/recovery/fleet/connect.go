@@ -79,8 +79,8 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 	return f.connect(ctx, logins)
 }
 
-// checkName verifies that a host reached by a member's name also has that member's address. ssh may resolve the name to
-// a different host, even in another cluster.
+// checkName verifies that ssh has reached the right host, if it connected by an etcd member's name instead of the member's
+// address. The host must have that address. ssh may resolve the name to a different host, even to a host in another cluster.
 func checkName(ctx context.Context, m *remote.Machine, dest remote.Destination, address string) error {
 	if dest.Host == address {
 		return nil
@@ -132,7 +132,9 @@ func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error
 
 	l.machine, err = f.Reach(ctx, l.target)
 	if err != nil {
-		l.target.Name = "" // the name may resolve to a different host
+		// Check whether sshd answers on the host. Do not try the member's name for this, because that name may resolve to a
+		// different host.
+		l.target.Name = ""
 		l.refuses = f.HasSSHD != nil && slices.ContainsFunc(f.Ways(l.target), func(d remote.Destination) bool { return f.HasSSHD(ctx, d) })
 		return err
 	}

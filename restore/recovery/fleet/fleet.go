@@ -41,8 +41,8 @@ type Fleet struct {
 	// can expire.
 	Resolve func(*remote.Request) bool
 
-	// Configured is set if Settings comes from a file that the user did not name. Settings is then sent only to hosts
-	// of the configured cluster.
+	// Configured describes the cluster that the configuration file is meant for. It is set only if Settings comes from a
+	// file that the user did not name explicitly. In that case, Settings is sent only to the hosts of that cluster.
 	Configured *recovery.Configured
 
 	// ReadHere, if not nil, returns the newest backup that the local host can read, or nil. It is called at most once.
@@ -51,7 +51,7 @@ type Fleet struct {
 	// File is the snapshot file that the user has named, or nil.
 	File *File
 
-	// Thorough verifies the backup even if no plan needs it.
+	// Thorough makes the Fleet fetch and verify the backup even if the recovery does not need the backup's content.
 	Thorough bool
 
 	// SpoolDir holds temporary files on hosts whose temporary directory is too small. If it is "", etcd's disk is used.
@@ -72,7 +72,8 @@ type Fleet struct {
 	salvage     *recovery.Salvage
 	witnesses   *recovery.Witnesses
 
-	// installation keeps the settings of the newest backup while a rollback uses an older backup.
+	// installation holds the daemon settings that are stored in the newest backup. During a rollback, new backups use these
+	// settings instead of the settings in the older backup that is restored.
 	installation *recovery.Installation
 }
 
@@ -92,8 +93,8 @@ type hostConn struct {
 	after         recovery.Kind // the step that has succeeded since the last report
 }
 
-// Observe implements [recovery.Executor]. It does not reread the stores on later calls, because a newer backup would
-// come from the recovered cluster.
+// Observe implements [recovery.Executor]. Only the first call reads the backup stores. Any backup that appears later would
+// have been taken from the recovered cluster itself.
 func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 	for isFresh := false; ; {
 		if len(f.hosts) == 0 {
@@ -155,7 +156,10 @@ func (f *Fleet) view() *recovery.View {
 	slices.SortStableFunc(v.Hosts, func(a, b *recovery.Host) int { return cmp.Compare(a.Name, b.Name) })
 
 	v.Backup = cmp.Or(f.backup, v.Backup)
-	if f.Rollback != nil && v.Backup != nil { // new backups use the current keys, even after a rollback
+
+	// A rollback restores an older backup, whose settings may name outdated keys. Substitute the newest backup's settings,
+	// so that new backups still use the current keys.
+	if f.Rollback != nil && v.Backup != nil {
 		v.Backup = new(*v.Backup)
 		v.Backup.Installation = f.installation
 	}
@@ -188,7 +192,8 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 // reportLimit is the timeout for a host's report. It allows for checking a db of 8 GiB, and for pulling images.
 const reportLimit = 10 * time.Minute
 
-// fetchReport updates c.report. The host reads the stores only once, as soon as it is allowed to receive their settings.
+// fetchReport asks a host to describe its state, and stores the answer in c.report. The host also inspects the backup
+// stores, but only once: for the first report after it has been allowed to receive the stores' settings.
 func (f *Fleet) fetchReport(ctx context.Context, c *hostConn, q recovery.Query) error {
 	old := c.report
 	q.After = c.after

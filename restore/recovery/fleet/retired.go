@@ -22,8 +22,9 @@ func (f *Fleet) confirmMembers(v *recovery.View) (hasNew bool) {
 // isUnsearched reports whether [Fleet.searchRetired] has yet to search the host.
 func (c *hostConn) isUnsearched() bool { return c.mayBeRetired && !c.isSearched }
 
-// searchRetired finds the newest backup in the store directories of each host that has left the cluster. If a command has
-// removed the host on which it ran, it has saved a backup there. The search sends no secrets to these hosts.
+// searchRetired looks for backups on the hosts that have left the cluster. On each such host, it finds the newest backup in
+// the stores that are local directories. A backup can be there because an etcdha command that removes its own host from the
+// cluster saves a backup on that host. The search sends no secrets to these hosts.
 func (f *Fleet) searchRetired(ctx context.Context) {
 	r := etcdha(reportLimit, "recover", "look")
 	r.Settings.Backups = remote.Backups{Cluster: f.Settings.Backups.Cluster, VerifyKeys: f.Settings.Backups.VerifyKeys}

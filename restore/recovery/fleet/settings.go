@@ -9,8 +9,9 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// admit allows the hosts of the configured cluster to receive the settings. It reports whether any host was newly
-// admitted, in which case the reports must be refreshed.
+// admit determines which hosts belong to the cluster that the configuration file describes, and allows these hosts to
+// receive f.Settings. It reports whether any host has newly gained this permission. If so, the caller must fetch the hosts'
+// reports again.
 func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	hasNew = f.confirmMembers(v)
 	if f.Configured == nil {
@@ -19,8 +20,8 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 
 	isAdmitted := func(h *recovery.Host) bool { return f.connection(h).isConfigured }
 	isUnidentified := len(f.Configured.Endpoints) == 0 && len(v.HostsOf(f.Configured, isAdmitted)) == 0
-	// Identify the cluster by its backup. The configuration may not identify the cluster: if it was copied from a member,
-	// its only endpoint may be a loopback address.
+	// The endpoints in the configuration may not say which cluster is meant. For example, a configuration that was copied
+	// from a member may have only a loopback endpoint. In that case, take the cluster ID from the newest backup.
 	if isUnidentified && f.ReadHere != nil {
 		f.Configured.Cluster = cmp.Or(f.ReadHere(ctx), new(recovery.Backup)).Cluster
 		f.ReadHere = nil
@@ -35,8 +36,8 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 
 func (f *Fleet) mayGetLogin(c *hostConn) bool { return f.Configured == nil || c.isConfigured }
 
-// mayGetStores reports whether a host may receive the store settings and keys. Stores that the user has named go to all
-// hosts that have not left the cluster.
+// mayGetStores reports whether a host may receive the store settings and keys. If the user has named the stores explicitly,
+// every host may receive them, except for hosts that have left the cluster.
 func (f *Fleet) mayGetStores(c *hostConn) bool {
 	return !c.mayBeRetired && (!f.StoresAreImplied || f.mayGetLogin(c))
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// inspect fetches and verifies the backup and the later changes from the change log, trying each store in turn. If all
-// stores fail, the hosts choose a backup again. They then skip each stored copy whose snapshot was found damaged.
+// inspect fetches and verifies the chosen backup, together with the later changes from the change log. It tries each store
+// in turn. If it fails in all stores, the hosts are asked to choose a backup again. This time, they skip the copies whose
+// snapshot inspect has found to be damaged.
 func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 	on := v.Readers()[0]
 	known := len(f.damaged)
@@ -67,7 +68,8 @@ func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recover
 	c := f.connection(on)
 	args := append([]string{"recover", "inspect"}, backup...)
 
-	// Cache the backup on etcd's disk, which needs space for the db anyway. Skip this if it would slow down a serving member.
+	// Cache the backup on etcd's data disk, which must have room for the restored db anyway. Do not cache it if an etcd
+	// member on the host is serving data, because the disk writes would slow that member down.
 	isIdle := on.Etcd.Serving == nil || on.Etcd.Serving.Empty
 	c.cacheDir = ""
 	if spool := f.spoolOf(on); isIdle && c.TempDir(ctx, spool) == nil {

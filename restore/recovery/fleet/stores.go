@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// storesOf returns the indexes of the stores that a host can read. The first store holds the backup that the host has
-// chosen. If several stores hold that backup, the store in which it was verified is preferred.
+// storesOf returns the indexes of the stores that a host can read. The list begins with a store that holds the backup that
+// the host has chosen. If several stores hold that backup, it begins with the store whose copy has been verified.
 func (f *Fleet) storesOf(h *recovery.Host) []int {
 	if h.Backup == nil || h.Backup.IsFile {
 		return f.allStores()
@@ -67,7 +67,7 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	return context.Cause(ctx)
 }
 
-// RecordTried adds the record of a successful dry run to a store.
+// RecordTried writes a record to one of the stores, which says that a dry run of the recovery has succeeded.
 func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
 	_, err := f.write(ctx, etcdha(time.Minute, "recover", "look", "--tried"), on, nil)
 	return err

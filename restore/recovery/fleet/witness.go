@@ -36,7 +36,9 @@ func (f *Fleet) askWitnesses(ctx context.Context, v *recovery.View) {
 	}
 	f.witnesses = all
 
-	// The change log may have received a final segment after the backup was chosen. In that case, read the stores again.
+	// The stores may now have a higher revision than when the backup was chosen, although the cluster is no longer writing.
+	// One last segment of the change log has then arrived late. Have the hosts read the stores again, to include that
+	// segment.
 	if v.Backup != nil && all.Stored > v.Backup.Log.Revision && !all.Grows {
 		f.forgetBackup()
 	}

@@ -39,7 +39,9 @@ func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recove
 		}
 	}
 
-	if embedded := host.EmbeddedKubeletCertificate(); embedded != nil { // kubelet starts with the embedded certificate
+	// If kubelet's kubeconfig has an embedded certificate, kubelet uses it at startup. Check that certificate instead of the
+	// certificate file.
+	if embedded := host.EmbeddedKubeletCertificate(); embedded != nil {
 		check(recovery.Certificate{File: host.KubeletKubeconfig, OfKubelet: true}, embedded)
 	} else {
 		check(recovery.Certificate{File: host.KubeletCertificate, OfKubelet: true}, readIfAny(host.KubeletCertificate))

@@ -87,7 +87,8 @@ func listFiles(files datadir.Files) (paths map[string]string, stamp string) {
 	paths = make(map[string]string)
 	hash := sha256.New()
 	for _, dir := range [][2]string{{"snap", filepath.Dir(files.DB)}, {"wal", files.WAL}} {
-		entries, _ := os.ReadDir(dir[1]) // a salvage reports a missing directory
+		// Ignore a missing directory here. It is reported later, when package salvage checks the files.
+		entries, _ := os.ReadDir(dir[1])
 		for _, e := range entries {
 			name := filepath.Join(dir[1], e.Name())
 			isData := name == files.DB || slices.Contains([]string{".db", ".snap", ".wal"}, filepath.Ext(name))
@@ -112,7 +113,8 @@ func dataFromPlan(ctx context.Context, plan *salvage.Plan, files datadir.Files) 
 
 	d.Cluster = m.Cluster
 	d.Member = m.Member
-	// Prefer the plan's member list if the raft log has added members. The list is complete only if the salvage is exact.
+	// The salvage plan's member list includes the changes in the raft log, so prefer it to the db's list if it is longer. Do
+	// so only if the salvage recovers an exact state of the cluster, because the plan's list may be incomplete otherwise.
 	if plan.OtherKeys.IsExact() && len(plan.Cluster) > len(d.Members) {
 		d.Members = plan.Cluster
 	}

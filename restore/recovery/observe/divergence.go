@@ -54,8 +54,9 @@ func runningVoters(h *recovery.Host) (voters []dbfile.Member) {
 	return voters
 }
 
-// observeOnly observes the members at the given URLs. Their revisions must be compared quickly, because new writes would
-// hide a difference between them. observeOnly therefore logs in beforehand, and skips members that are down.
+// observeOnly reads the status of only the members at the given URLs. The members must be read at almost the same time,
+// because writes in between would hide a difference in their revisions. To avoid delays, observeOnly first logs in to every
+// member, and leaves out the members that are down.
 func observeOnly(ctx context.Context, config etcdclient.Config, urls []string, now func() time.Time) (*membership.Observation, error) {
 	config.CommandTimeout = answerTimeout
 	client := membership.Connect(config, now)

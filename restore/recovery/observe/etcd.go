@@ -81,7 +81,8 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 		return e
 	}
 
-	// The default goes first, because the last occurrence of a flag wins.
+	// values returns the values of an etcd flag, or the given default if the flag is not set. It puts the default in front
+	// of the real flags, because the last occurrence of a flag wins.
 	values := func(name, unset string) []string {
 		return etcdflags.Values(append([]string{"--" + name + "=" + unset}, setup.Flags...), name)
 	}

@@ -71,7 +71,9 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 		h.Etcd.Unmarked = client.lacksLabelAt(ctx, h.APIServer.Servers)
 	}
 
-	h.Unfinished = unfinished.OnHost(h.Clock, false) // no other command is running, because the recovery holds the lock
+	// The recovery holds this host's lock, so no other etcdha command can be running. Any command that has not finished was
+	// therefore interrupted.
+	h.Unfinished = unfinished.OnHost(h.Clock, false)
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
@@ -110,7 +112,8 @@ func prepare(ctx context.Context) error {
 	return nil
 }
 
-// hints returns the members named in this host's settings, and in the data that was most recently set aside.
+// hints returns the members that may belong to the cluster, judging by this host's files. They come from the host's etcd and
+// kube-apiserver settings, and from the most recent of the old data directories that etcdha has renamed and kept.
 func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all []dbfile.Member) {
 	if old := h.Etcd.OldData; len(old) > 0 {
 		all = host.ReadDB(ctx, slog.New(slog.DiscardHandler), filepath.Join(old[len(old)-1], "snap", "db")).Members

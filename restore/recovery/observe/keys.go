@@ -30,14 +30,16 @@ func keysOf(f *etcdservers.File) (file string, _ kubernetes.Keyring) {
 
 // AddKeys records in c the host files of a verified snapshot, and the encryption keys that its objects use.
 func AddKeys(ctx context.Context, c *recovery.Content, src *source.Source, in *source.Opened) (err error) {
-	// Unreadable host files are not an error. Without them, keys are compared only by name.
+	// Go on if the backup's host files cannot be read. The encryption keys that the objects need can then be compared only
+	// by their names.
 	files, unread := src.KeptFiles(ctx)
 	c.KeptFiles = slices.Sorted(maps.Keys(files))
 	if unread != nil {
 		c.FilesErr = unread.Error()
 	}
 
-	// Include the files of an earlier backup if this backup lacks keys. A hint will ask the user to restore these files.
+	// If this backup's host files lack the cluster's private keys, also use the host files of an earlier backup. A hint will
+	// tell the user to restore the files from that earlier backup.
 	available := make(map[string][]byte)
 	if clusterkeys.In(files).Lacks(clusterkeys.FrontProxyCA) != "" && src.Backup != nil {
 		if b := source.WithKeys(ctx, src.Catalog, src.Backup); b != nil {
@@ -56,7 +58,7 @@ func AddKeys(ctx context.Context, c *recovery.Content, src *source.Source, in *s
 		}
 	}
 
-	// Count only the keys in certificatesDir, because kubeadm would not find them elsewhere.
+	// Consider only the key files inside kubeadm's certificatesDir, because kubeadm would not find them anywhere else.
 	used := strings.TrimSuffix(c.CertificatesDir, "/") + "/"
 	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !strings.HasPrefix(name, used) })
 	c.HostKeys = clusterkeys.In(files)

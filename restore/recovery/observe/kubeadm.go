@@ -40,7 +40,9 @@ func kubeadmOf() (k recovery.Kubeadm) {
 	k.Authorities = k.CA && exists(dir+"/etcd/ca.key")
 	k.LacksShared = !exists(dir+"/sa.key", dir+"/front-proxy-ca.crt")
 
-	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt") // kubeadm writes both files, or neither
+	// kubeadm writes apiserver-etcd-client.crt and etcd/server.crt together, or writes neither. The client certificate
+	// therefore counts as missing only if the server certificate exists.
+	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt")
 	k.Certificates = exists(dir+"/apiserver.crt") && hasEtcdClient
 
 	k.Kubelet = exists(host.KubeletKubeconfig, host.KubeletSettings)

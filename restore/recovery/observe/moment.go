@@ -45,7 +45,10 @@ func endAt(b *recovery.Backup, choice *source.Choice, at string) {
 	case !isTime:
 	case choice.Moment == nil:
 		b.Cut = when
-		b.Log.Revision = 0 // rank this host below hosts that have the change log, which is more exact
+
+		// This host has found the requested time only in a backup. Report revision 0, so that the recovery prefers a host
+		// that has found it in the change log, which is more exact.
+		b.Log.Revision = 0
 	case choice.Moment.Uncaptured.IsZero():
 		b.Log.Until = when
 	default:

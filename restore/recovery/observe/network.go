@@ -103,13 +103,19 @@ func probePeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery
 		CACert: value("peer-trusted-ca-file"),
 		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")), Key: cmp.Or(value("peer-client-key-file"), value("peer-key-file")),
 	}
-	if config.Cert == "" { // the host has no member, or uses --peer-auto-tls, which verifies nothing
+
+	// There is no peer certificate if this host has no etcd member, or if its member uses --peer-auto-tls, which does not
+	// verify certificates. Use the client credentials instead.
+	if config.Cert == "" {
 		config = clientOf(setup, host.FindAPIServer())
 		config.InsecureSkipVerify = setup.Path != "" || config.CACert == ""
 	}
 
 	link, body := get(ctx, config, url, "/members")
-	if setup.Path == "" && link.State == recovery.Rejected { // expected, because this host has no peer certificate
+
+	// A host without an etcd member has no peer certificate, so the peer is expected to reject it. The rejection still shows
+	// that the peer is listening.
+	if setup.Path == "" && link.State == recovery.Rejected {
 		link.State = recovery.Listens
 	}
 
@@ -181,7 +187,9 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 	}
 
 	keys, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(maxEmptyKeys))
-	if isDenied(err) { // a cluster with users is not empty
+
+	// A denied request shows that the cluster has etcd users, so the cluster does not count as empty.
+	if isDenied(err) {
 		return s, nil
 	}
 	if err != nil {
@@ -207,7 +215,8 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 // queryServers returns the state served at each client URL. The state is nil if the member is not serving.
 func queryServers(ctx context.Context, client clients, urls []string) map[string]*recovery.State {
 	return queryAll(urls, func(url string) (state *recovery.State) {
-		// Ignore a rejected client. The probe of the peer URL still shows that the member is running.
+		// Ignore the error if the member rejects the client's credentials. The separate probe of the member's peer URL still
+		// shows that the member is running.
 		_ = client.withQuorum(ctx, url, func(_ context.Context, _ *clientv3.Client, s *recovery.State) { state = s })
 		return state
 	})
