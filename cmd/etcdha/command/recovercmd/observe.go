@@ -171,8 +171,8 @@ func readStores(ctx context.Context, c *cmdline.Call, o *option.Store, q recover
 	})
 }
 
-// copyNewest copies the first backup of a restored cluster to all stores. Saving to each store separately would start a
-// different lineage in each.
+// copyNewest copies the first backup of a restored cluster to all stores. If each store got a separately saved backup, each
+// store would assign the restored cluster a different lineage (the ID of its new history).
 func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	stores, err := o.OpenAll(ctx, c, 0)
 	if err != nil {
@@ -187,7 +187,9 @@ func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 		_, copyErr := newest.Catalog.Copy(ctx, newest.Backup, to.Catalog.Store)
 		err = errors.Join(err, copyErr)
 	}
-	for _, failed := range stores.Failed { // report a failed store without copying to it, because that would wait for it again
+	// Report the stores that could not be opened. Do not try to copy to them, because each attempt would wait for the store
+	// again.
+	for _, failed := range stores.Failed {
 		err = errors.Join(err, failed.Reason)
 	}
 	return err

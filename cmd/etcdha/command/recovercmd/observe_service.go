@@ -15,8 +15,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// These constants limit the lookup of the etcdha service and its saved installation. The limits are low, because a
-// recovery works without either.
+// These constants limit two lookups: the state of the etcdha service, and the service's configuration as saved in a backup. The
+// limits are low, because a recovery can proceed even if both lookups fail.
 const (
 	serviceLimit      = 5 * time.Second
 	installationLimit = 10 * time.Second
@@ -49,8 +49,8 @@ func serviceOfHost(ctx context.Context) recovery.Service {
 	return recovery.ServiceStopped
 }
 
-// installationOf returns the installation saved in an encrypted backup, or else in one of the preceding backups. It
-// returns nil if none of them has a usable installation.
+// installationOf describes the installation (the daemon's configuration and secrets) that is saved in the encrypted backup b.
+// If b has none, it searches the backups before b. It returns nil if it finds no usable installation.
 func installationOf(ctx context.Context, stores *source.Stores, url string, b *recovery.Backup) *recovery.Installation {
 	i := slices.IndexFunc(stores.Open, func(s source.Store) bool { return s.URL == url })
 	if i < 0 || len(b.Keys) == 0 {
@@ -64,15 +64,16 @@ func installationOf(ctx context.Context, stores *source.Stores, url string, b *r
 	found, err := installation.Find(backupsUpTo(ctx, catalog, b), catalog.Identities)
 	switch {
 	case found.From == nil, errors.Is(err, installation.ErrOutdated), len(found.Missing) > 0:
-		return nil // the final report tells the user how to take a backup manually
+		// Without a usable saved configuration, the recovery's final report tells the user how to take a backup manually.
+		return nil
 	case err != nil:
 		return new(recovery.Installation)
 	}
 	return &recovery.Installation{Recipients: found.Recipients(), Files: found.KeptFiles(), Signs: found.Signs()}
 }
 
-// backupsUpTo returns the encrypted backups of b's cluster, starting at the newest backup that has an installation and
-// ending with b. It skips backups of other clusters with the same name.
+// backupsUpTo walks back from b until it finds a backup that contains an installation (the daemon's saved configuration). It
+// returns the encrypted backups from that one up to b, oldest first. It skips backups of other clusters with the same name.
 func backupsUpTo(ctx context.Context, catalog *snapshot.Catalog, b *recovery.Backup) []*snapshot.Backup {
 	listed, _ := catalog.Index(ctx) // on error, no installation is found
 	i := slices.IndexFunc(listed, func(l snapshot.Listing) bool { return l.ID == b.ID && l.Lineage == b.Lineage })

@@ -60,7 +60,9 @@ func (o *recoverOptions) initCommandLine(c *cmdline.Call, b *recovery.Backup) st
 
 	key := "FILE"
 	given := o.store.Identities.Value()
-	if kept := b.Installation; kept != nil { // the recipients are known only if the recovery key was given
+	// Keep only the key files that match a public key in the saved configuration. Those public keys are known only if the user
+	// gave the recovery key, which decrypts that configuration.
+	if kept := b.Installation; kept != nil {
 		given = slices.DeleteFunc(slices.Clone(given), func(file string) bool { return !hasKeyOf(file, kept.Recipients) })
 	}
 	if c.IsSet("identity") && len(given) == 1 {

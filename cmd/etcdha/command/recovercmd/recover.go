@@ -157,7 +157,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	if login := hosts.Settings.Login; c.IsTyped("user") {
 		hosts.User = user
 		hosts.Password = password
-	} else if login == nil || login.User == "" { // a configured user wins, because the environment may be meant only for etcdctl
+	} else if login == nil || login.User == "" {
+		// Use the etcd user from the environment only if the configuration names no user. The environment variables may be
+		// meant only for etcdctl.
 		hosts.Settings.Login = login.WithUser(user, password)
 	}
 	defer hosts.Close()
@@ -249,7 +251,8 @@ func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 
 // show prints the hosts and the plan, and returns the plan. Both dry runs and real runs use it.
 func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) (*recovery.Plan, error) {
 	printHosts(c, v)
-	// Print unfinished work only with the first plan. Later, the list would include this recovery itself.
+	// List the unfinished operations of earlier commands only the first time that a plan is shown. Later, this recovery would
+	// itself appear in the list as unfinished.
 	o.firstPlan.Do(func() { option.PrintUnfinished(c, c.Stdout, v.EarlierWork()) })
 	if v.Backup != nil && v.Backup.Hidden != "" {
 		c.Log.Warn(v.Backup.Hidden + ": reading the original versions, which the store still has")
@@ -284,7 +287,8 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", informed.BackupHint)
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix the error, or give --store")
-	default: // without the backup, an old disk could be mistaken for the newest data
+	default:
+		// Refuse to continue. If the backup cannot be read, old data on a host's disk could be mistaken for the newest data.
 		hint := "fix the error; or, to use only the data on the hosts, omit --store and pass --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
 	}

@@ -192,7 +192,8 @@ func resolveStores(ctx context.Context, r *remote.Request) (hasChanged bool) {
 		}
 
 		url, secrets, err := credentials.Resolve(ctx, u)
-		if err != nil || secrets == nil { // the user sees the remote host's error instead
+		// Ignore the error. The remote host then gets no credentials for this store, and reports its own error to the user.
+		if err != nil || secrets == nil {
 			continue
 		}
 

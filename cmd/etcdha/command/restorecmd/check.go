@@ -89,11 +89,11 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	return checks.Err()
 }
 
-// refuseOwn refuses a backup that was taken from the restored cluster itself. Once such a backup exists, "latest" no
-// longer names the backup that was restored.
+// refuseOwn returns an error if the backup was taken from the restored cluster, after the restore. This happens easily: once
+// the restored cluster has been backed up, "latest" selects that new backup instead of the backup that was restored.
 //
-// A backup that the user names by its ID is never refused. If etcdctl restored the cluster with the old cluster token,
-// the restored cluster can look like the old one, and the right backup would be refused.
+// The check is skipped if the user names the backup by its ID, because the check can be wrong. A cluster that etcdctl restored
+// with the old cluster token can look like the old cluster, so the correct backup would be refused.
 func (o *restoreCheckOptions) refuseOwn(
 	ctx context.Context, c *cmdline.Call, arg string, src *source.Source, restored *check.Cluster,
 ) error {

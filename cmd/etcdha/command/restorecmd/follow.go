@@ -71,7 +71,8 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 
 	host, _ := os.Hostname() // the host name is optional in a report
 	stores := &followedStores{call: c, options: &o.store}
-	if standby, _ := replay.FindStandby(ctx, o.dataDir); standby != nil { // the follower replaces an unreadable standby
+	// Ignore the error, because replay.Follow replaces a standby db that cannot be read.
+	if standby, _ := replay.FindStandby(ctx, o.dataDir); standby != nil {
 		stores.lineage = standby.Lineage
 	}
 

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// followedStores repeatedly finds the newest state in the stores for restore follow.
+// followedStores holds the stores that "restore follow" polls for the newest backup and changes.
 type followedStores struct {
 	call        *cmdline.Call
 	options     *option.Store
@@ -25,8 +25,8 @@ type followedStores struct {
 	warned      []source.Passed
 }
 
-// reopenShare limits the time spent on retrying failed stores to a tenth of the total time, because the standby db is not
-// updated during a retry.
+// reopenShare limits retries of failed stores to one tenth of the running time of "restore follow". The limit is needed because
+// "restore follow" cannot update its local db while it waits for a retry.
 const reopenShare = 10
 
 // choose implements [replay.FollowOptions.Choose]. It keeps following the primary cluster even after that cluster has
@@ -46,11 +46,14 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 		Ref: source.Now, Unattended: true, Standby: f.lineage,
 		Skip: func(s source.Store, l snapshot.Listing) bool { return skip(s.Catalog, l.ID) },
 	})
-	if errors.Is(err, fail.ErrUsage) { // a usage error would stop the follower
+	// Turn a usage error into a plain error, because "restore follow" exits on usage errors.
+	if errors.Is(err, fail.ErrUsage) {
 		err = fmt.Errorf("no usable backup: %s", err.Error())
 	}
 	if err != nil {
-		f.stores = nil // reopening the stores also finds newly hidden backups
+		// Reopen the stores on the next call. Opening a store also finds locked backups that were recently deleted or
+		// overwritten.
+		f.stores = nil
 		return replay.Newest{Catalog: first}, err
 	}
 
@@ -64,7 +67,8 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 	}, nil
 }
 
-// doubtOf returns why the cluster may have newer data than the chosen state, or nil.
+// doubtOf returns an error that explains why the cluster may have newer data than the chosen backup and its changes. It returns
+// nil if there is no such doubt.
 func doubtOf(choice *source.Choice) error {
 	if n := len(choice.Later); n > 0 {
 		if last := choice.Later[n-1]; last.Cluster.Lineage != choice.Backup.Cluster.Lineage && !last.Trusted() {

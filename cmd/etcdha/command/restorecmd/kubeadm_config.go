@@ -194,7 +194,8 @@ func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call
 			"to read from the running cluster instead, omit the directory and pass --now")
 	}
 
-	owner, _ := files.Owner() // zero if the WAL is elsewhere
+	// The member's ID is read from the WAL. It is zero if the WAL is in another directory.
+	owner, _ := files.Owner()
 	err = dbfile.View(files.DB, func(db *dbfile.File) error {
 		content, err := db.Content(ctx)
 		if err != nil {
@@ -239,7 +240,9 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 		return nil, err
 	}
 	if o.encryption == "" {
-		own, _ := textfile.Read(host.EncryptionFile(host.FindAPIServer())) // the keys are optional, because ConfigMaps are rarely encrypted
+		// Ignore the error. The encryption-at-rest keys are seldom needed here, because kubeadm's settings are in ConfigMaps,
+		// which are rarely encrypted.
+		own, _ := textfile.Read(host.EncryptionFile(host.FindAPIServer()))
 		keys = kubernetes.KeysIn(own)
 	}
 

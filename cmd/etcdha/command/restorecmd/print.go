@@ -86,8 +86,8 @@ func oldDataOf(o restore.Options) string {
 	return ""
 }
 
-// printIdentity warns if no other host can join the member, or if an earlier cluster may
-// have the same ids.
+// printIdentity warns if other hosts cannot reach the restored member's peer URL. It also warns if an earlier restore of the
+// same snapshot may have produced the same cluster ID and member IDs.
 func printIdentity(w io.Writer, o restore.Options) {
 	if !slices.ContainsFunc(o.PeerURLs, isRemote) {
 		fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Yellow,
@@ -102,7 +102,8 @@ func printIdentity(w io.Writer, o restore.Options) {
 	}
 }
 
-// printInherited prints the alarms and the downgrade that were in the snapshot.
+// printInherited warns about state that the restored cluster inherits from the snapshot: active alarms, and an etcd downgrade
+// that was in progress.
 func printInherited(w io.Writer, r *dbfile.Report) {
 	for _, a := range r.Alarms {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("alarm      %s is set in the snapshot and blocks writes; "+
@@ -246,9 +247,9 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	return nil
 }
 
-// settings returns the flags that all members must share, taken from this host's old etcd. If no quota is set and the
-// db is large, it sets 8 GiB, the maximum that etcd recommends. The restored cluster would otherwise soon reject
-// writes.
+// settings returns the flags that all members must share, taken from this host's old etcd. If the db is large and these flags
+// set no quota, it adds a quota of 8 GiB, the maximum that etcd recommends. With the default quota, the restored cluster would
+// soon reject writes.
 func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
 	host := etcdflags.OfHost("/").Flags
 	flags := etcdflags.SharedIn(host)

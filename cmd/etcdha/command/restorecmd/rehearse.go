@@ -162,9 +162,9 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 	return nil
 }
 
-// showRehearsal makes the rehearsal print each stage when it ends. It stores in *recovered how long it took to restore
-// the snapshot and compare the data. That time excludes the restore with a bumped revision, and the failures that a drill
-// simulates.
+// showRehearsal makes the rehearsal print each stage when it ends. It stores in *recovered how long it took to restore the
+// snapshot and compare the data. That time excludes two further stages: a restore with a raised revision, and the member
+// failures that --drill simulates.
 func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recovered *time.Duration) {
 	start := cmdline.Now()
 	console.Printf(w, "Rehearsing %s with %s\n", src.Name, text.Count(r.Members, "member"))

@@ -43,7 +43,8 @@ type restoreOptions struct {
 
 	result restoreResult
 
-	// fallBack returns the standby db if a store that the user did not name has failed. It may be nil.
+	// fallBack is called when a store that the user did not name has failed. It returns the local db of "restore follow", to be
+	// restored instead. The field may be nil.
 	fallBack func(why error) *source.Source
 }
 
@@ -252,8 +253,9 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	return nil
 }
 
-// warnNotRaised warns that the restore keeps the snapshot's revision. A client resumes its watch at the last revision
-// that it saw, and etcd silently waits until it reaches that revision again.
+// warnNotRaised warns that the restored cluster starts at the snapshot's revision, which may be lower than the revisions that
+// clients have seen. A client resumes its watch at the last revision that it saw. Until the restored cluster reaches that
+// revision, the client receives no events and no error.
 func warnNotRaised(c *cmdline.Call, isKubernetes bool) {
 	if isKubernetes {
 		c.Log.Warn("this is Kubernetes data: without --kubernetes, the revision will decrease, so controllers and kubelets will miss changes")

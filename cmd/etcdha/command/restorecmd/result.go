@@ -21,7 +21,7 @@ import (
 type restoreResult struct {
 	option.Outcome
 	Snapshot string          `json:"snapshot,omitempty"`
-	Revision int64           `json:"revision,omitempty"` // the snapshot's revision, before any bump
+	Revision int64           `json:"revision,omitempty"` // the snapshot's revision, before the restore increases it
 	Member   *restoredMember `json:"member,omitempty"`
 	Preview  *previewResult  `json:"preview,omitempty"`
 	OldData  string          `json:"oldData,omitempty"`
@@ -60,7 +60,7 @@ type restoredMember struct {
 	ClusterID string `json:"clusterID"` // hexadecimal
 	Token     string `json:"token"`
 	DataDir   string `json:"dataDir"`
-	Revision  int64  `json:"revision"` // the member's revision, after any bump
+	Revision  int64  `json:"revision"` // the member's revision, including any increase made by the restore
 }
 
 func restoreWithResult(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {

@@ -194,7 +194,8 @@ func (o *salvageOptions) save(
 	}
 
 	settings := o.store.Settings
-	settings.Live = settings.Cluster        // a salvage has no live cluster that could differ
+	// A salvage reads data directories instead of a running cluster, so treat the configured cluster as the live one.
+	settings.Live = settings.Cluster
 	writer, _ := settings.NewWriter(c, nil) // cannot fail without --with-files
 	return writer.Save(ctx, s, endpoints)
 }

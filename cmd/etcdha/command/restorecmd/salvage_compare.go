@@ -29,8 +29,8 @@ type comparedBackup struct {
 	partial bool
 }
 
-// compareWithBackup compares the salvaged data with a backup, which may be nil. For the same cluster ID, the Raft
-// position decides which is newer. Otherwise, the revision does.
+// compareWithBackup compares the salvaged data with a backup, which may be nil. If both have the same cluster ID, the one with
+// the later Raft term and index is newer. Otherwise, the one with the higher revision is newer.
 func compareWithBackup(s salvaged, b *snapshot.Backup) *comparedBackup {
 	if b == nil {
 		return nil

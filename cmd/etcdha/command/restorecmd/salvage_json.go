@@ -43,8 +43,12 @@ type salvagedFile struct {
 	CertainRevision int64 `json:"certainRevision"` // writes after this revision may be missing, unless the salvage is complete
 	Entries         int   `json:"entries"`         // number of Raft log entries applied
 	Unconfirmed     int   `json:"unconfirmed"`     // applied entries that may never have been acknowledged
-	Refused         int   `json:"refused"`         // requests omitted for lack of a permission; older etcd may have accepted them
-	OverQuota       int   `json:"overQuota"`       // nested transactions applied despite a full db, as only older etcd does
+	// Refused counts the logged requests that were not applied because their user lacked a permission. Older etcd versions may
+	// have accepted these requests.
+	Refused int `json:"refused"`
+	// OverQuota counts the nested transactions that were applied although the db had reached its quota. Only older etcd
+	// versions apply such transactions.
+	OverQuota int `json:"overQuota"`
 
 	CertainTime time.Time `json:"certainTime,omitzero"`
 }

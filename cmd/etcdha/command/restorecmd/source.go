@@ -22,8 +22,9 @@ import (
 // fileIDOrDirs is the argument placeholder of restore, which also accepts members' data directories.
 const fileIDOrDirs = option.FileOrID + "|DIR..."
 
-// withSource opens the source of the restore, and calls use with it. If a store that the user did not name fails, it
-// retries with the standby db. use must clean up after a failure.
+// withSource opens the source of the restore, and calls use with it. If a store that the user did not name fails, it retries
+// with the standby db (the local copy kept by "restore follow"). The callback may thus run twice, so it must clean up after a
+// failure.
 func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use func(*source.Source) error) error {
 	src, done, err := o.openSource(ctx, c)
 	if err != nil {
@@ -71,8 +72,9 @@ func withoutKey(err error) error {
 			"data directories (etcdha restore salvage DIR... --out FILE), or an unencrypted store (etcdha snapshot list --store URL)")
 }
 
-// withHostSetAside suggests "etcdha host set-aside" if the data of this host's own etcd blocks the restore. For any
-// other directory, that command would stop the wrong etcd.
+// withHostSetAside adds a hint to err if the restore failed because dataDir already holds a member's data. The hint suggests
+// "etcdha host set-aside", which stops this host's etcd and moves its data away. The hint is therefore added only if dataDir
+// belongs to that etcd.
 func withHostSetAside(err error, dataDir string) error {
 	if !errors.Is(err, datadir.ErrHasMember) {
 		return err
@@ -84,14 +86,16 @@ func withHostSetAside(err error, dataDir string) error {
 	}
 
 	hint := "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"
-	if datadir.InUse(datadir.In(dataDir).DB) { // host set-aside does not check the quorum
+	// etcd is running. Suggest a quorum check first, because "etcdha host set-aside" stops etcd without one.
+	if datadir.InUse(datadir.In(dataDir).DB) {
 		name := text.Quote(cmp.Or(own.Value("name"), "NAME"))
 		hint += "to check whether stopping this member would break quorum: etcdha member what-if --lose " + name + "\n"
 	}
 	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and move its data out of the way: etcdha host set-aside", hint)
 }
 
-// hasRealDB reports whether a directory has a db with data. Kubespray runs "etcdctl backup", which writes a db without keys.
+// hasRealDB reports whether a data directory has a db that contains data. A db can exist and still be empty: Kubespray runs
+// "etcdctl backup", which writes a db without keys.
 func hasRealDB(dir string) bool {
 	const emptyDB = 32 << 10
 	info, err := os.Stat(datadir.In(dir).DB)
@@ -119,7 +123,8 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 				"To restore anyway, add --set-aside, which keeps the old data under another name")
 	}
 
-	// Two salvages of the same directory produce different db files, so they cannot form one cluster.
+	// Refuse a cluster with several members. All members must be restored from the same snapshot, but each host would build its
+	// own from the data directory, and no two such snapshots are identical.
 	if strings.Contains(o.member.InitialCluster, ",") {
 		return fail.WithHint(fail.Usagef("all members of a new cluster must be restored from the same snapshot. If you ran %s on "+
 			"each host, each run would create a different snapshot", c.Name),

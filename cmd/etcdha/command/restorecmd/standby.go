@@ -41,7 +41,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 	isNow := o.isNow(c)
 	standby, err := replay.FindStandby(ctx, dataDirOf(o.member))
 	if err != nil {
-		hasNoStore := len(o.source.Store.URLs.Value()) == 0 || o.source.Store.IsImplied() // an implied store may belong to another cluster
+		// A store that the user did not name explicitly does not count, because it may belong to another cluster.
+		hasNoStore := len(o.source.Store.URLs.Value()) == 0 || o.source.Store.IsImplied()
 		if isNow && hasNoStore {
 			return nil, err
 		}
@@ -122,8 +123,9 @@ func (o *restoreOptions) fits(c *cmdline.Call, standby *replay.Standby) bool {
 	return hasCluster && (!o.moment.IsGiven(c) || o.moment.Revision == standby.Revision)
 }
 
-// checkContinues returns an error if a backup cannot be used in place of the standby db. The check is needed because the
-// configuration file at the standby's site may describe a different cluster.
+// checkContinues returns an error if a backup cannot be restored in place of the standby db (the copy that "restore follow"
+// keeps up to date). The backup may come from an unrelated cluster, because the configuration file at the standby's site may
+// describe a different cluster.
 func checkContinues(ctx context.Context, src *source.Source, standby *replay.Standby) error {
 	if src == nil || src.Backup == nil {
 		return nil

@@ -129,7 +129,8 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 	fmt.Fprintln(w, "\nOn each other host, before its etcd starts:")
 	store := ""
 	files := []string{src.Name}
-	if src.LogRevision() > 0 { // the source is a standby db
+	// The source is a standby db, which "restore follow" has kept up to date from a store.
+	if src.LogRevision() > 0 {
 		files = []string{filepath.Join(dataDirOf(o.member), datadir.Standby)}
 	}
 	if src.IsObject() {
@@ -199,9 +200,9 @@ func namedCredentials(from *option.Store) string {
 	return from.Settings.File
 }
 
-// unlessTyped formats a flag with the given values for a command on another host. That host may lack the variable or the
-// configuration that the values came from. unlessTyped returns "" if the user typed the flag, because typed flags are
-// repeated anyway.
+// unlessTyped returns " --flag value" for each value, for a command that the user will run on another host. The values must be
+// spelled out, because that host may lack the environment variable or configuration that they came from. It returns "" if the
+// user typed the flag, because the suggested command already repeats typed flags.
 func unlessTyped(c *cmdline.Call, flag string, values ...string) (s string) {
 	if c.IsTyped(flag) {
 		return ""
@@ -223,7 +224,9 @@ func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
 	}
 
 	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(local, flag) })...)
-	if o.kubernetes && !c.IsTyped("bump-revision") { // pin the bump, because a newer backup would change the computed value
+	// Pass the revision increase explicitly, so that all hosts use the same value. A host that computed the value itself would
+	// get a different result if a newer backup had appeared.
+	if o.kubernetes && !c.IsTyped("bump-revision") {
 		again += fmt.Sprintf(" --bump-revision %d", o.member.BumpRevision)
 	}
 	return again

@@ -74,8 +74,8 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 // retireOthers makes "latest" refer to the cluster that a trusted backup came from, by marking other clusters of the same
 // name as no longer in use. It does so in each store that has the backup's lineage.
 func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies []storedBackup) (err error) {
-	// Also visit the stores that lack this backup. They may still have its lineage, because "snapshot capture" saves its
-	// backups to only one store.
+	// Also visit the stores that lack this backup, because they may have other backups of the same lineage. For example,
+	// "snapshot capture" saves each of its backups to only one store.
 	if stores := o.source.Stores; stores != nil {
 		for _, s := range stores.Open {
 			hasCopy := slices.ContainsFunc(copies, func(b storedBackup) bool { return b.catalog.Store.String() == s.Catalog.Store.String() })
@@ -88,8 +88,8 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 
 	for _, stored := range copies {
 		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
-			// The hint passes only the cluster name to --cluster, even if the user typed NAME/LINEAGE. Within that
-			// lineage, "latest" would select a backup of the other cluster.
+			// The suggested commands use --cluster NAME even if the user typed --cluster NAME/LINEAGE. The other cluster has
+			// taken over that lineage, so with NAME/LINEAGE, "latest" would select the other cluster's backup.
 			return fail.WithHint(err, "if this cluster lacks data, see docs/recover.md. Otherwise save as usual, and accept that backup:\n"+
 				"etcdha snapshot save --cluster %s\netcdha snapshot accept latest --cluster %[1]s", stored.catalog.Cluster)
 		}
@@ -113,8 +113,8 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 	return err
 }
 
-// checkNotTakenOver returns an error if another cluster has taken over the live cluster's lineage in a store. In that
-// case, "latest" cannot refer to the live cluster until a new backup of the live cluster is saved.
+// checkNotTakenOver returns an error if another cluster, such as a clone, has continued the live cluster's series of backups
+// (its lineage) in a store. In that case, "latest" cannot select a backup of the live cluster until a new one is saved.
 func checkNotTakenOver(ctx context.Context, catalog *snapshot.Catalog) error {
 	live, err := catalog.WhoseLive(ctx, nil) // an error is ignored here, because RetireOthers reports a failing store
 	if err == nil && live.Lineage == "" && live.NeedsBackup {

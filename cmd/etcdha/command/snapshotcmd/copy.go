@@ -117,7 +117,8 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	return nil
 }
 
-// warn logs what the copies will lack: encryption, and the captured changes.
+// warn logs a warning if a copy will be unencrypted. It also warns if a source store has a change log (the writes saved between
+// backups), because the change log is not copied.
 func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []storedBackup, to storage.Store, seal snapshot.CopyOptions) {
 	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.Encryption == nil }) {
 		option.WarnUnencrypted(c.Log, o.to, to)

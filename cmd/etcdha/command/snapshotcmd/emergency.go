@@ -12,13 +12,14 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// joinBackups makes an emergency backup use the same cluster name and protection as the existing backups in each store.
+// joinBackups makes an emergency backup use the same cluster name, encryption and signing as the existing backups in each
+// store.
 //
-// It drops a store where that is impossible. Saving there would make "latest" find two clusters, or put plaintext Secrets
-// next to encrypted backups.
+// If that is impossible for a store, joinBackups drops the store. A backup under another name would make "latest" find two
+// clusters, and an unencrypted backup would put plaintext Secrets next to encrypted backups.
 //
-// It returns the URLs of the remaining stores, and an error that says why the others were dropped. If the snapshot also
-// goes to a file and --store was not typed, a store that does not match causes only a warning.
+// joinBackups returns the URLs of the remaining stores, and an error that says why the other stores were dropped. A mismatch is
+// only a warning if the snapshot is also saved to a file and --store is not on the command line.
 func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, urls []string) (left []string, lost error) {
 	var joined []*snapshot.Catalog
 	for i, catalog := range s.Catalogs {
@@ -42,7 +43,8 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 	return left, lost
 }
 
-// join sets the name of the cluster in a catalog, and returns an error if the new backup would not be protected like the others.
+// join sets catalog.Cluster to the name under which the store has this cluster's backups. It returns an error if those backups
+// are encrypted or signed, and the new backup would not be.
 func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, catalog *snapshot.Catalog) error {
 	if !o.store.HasCluster(c) {
 		name, err := nameIn(ctx, catalog, clusterID)
@@ -83,8 +85,8 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 	return unreadable
 }
 
-// nameIn returns the name under which a store has backups with the given cluster ID. It prefers the catalog's name, and
-// otherwise requires exactly one match. For an empty store, it returns the catalog's name.
+// nameIn returns the cluster name under which a store keeps the backups of the cluster with the given ID. It returns
+// catalog.Cluster if that name has such backups, or if the store is empty. Otherwise, exactly one other name must have them.
 func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (string, error) {
 	if has, err := hasCluster(ctx, catalog, catalog.Cluster, clusterID); has || err != nil {
 		return catalog.Cluster, err

@@ -47,7 +47,8 @@ it is unpacked and verified too.`,
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
 				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
 			cmdline.DryRunFlag(),
-			option.SpoolFlag(new(string)), // read through Call.SpoolDir when an object is downloaded
+			// The flag needs no destination, because its value is read with Call.SpoolDir when an object is downloaded.
+			option.SpoolFlag(new(string)),
 		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(get, o),
 	}
@@ -63,7 +64,8 @@ func unlessObject(c *cmdline.Call) option.Need {
 }
 
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
-	if o.kubernetes { // this file is part of a restore by an installer
+	// With --kubernetes, a cluster installer is going to restore from the output file, so the need for disk space is urgent.
+	if o.kubernetes {
 		ctx = diskspace.With(ctx, diskspace.Urgent)
 	}
 

@@ -96,8 +96,8 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	return nil
 }
 
-// where returns " only in STORE, ...", with the stores of the given copies, if another store has failed and may also have
-// the backup. Otherwise, it returns "".
+// where returns a message suffix such as " only in STORE1, STORE2", which lists the stores that hold the given copies. The
+// suffix warns that another store has failed and may also have the backup. If no store has failed, where returns "".
 func (o *holdOptions) where(copies []storedBackup) string {
 	if o.source.Stores == nil || len(o.source.Stores.Failed) == 0 {
 		return ""

@@ -60,9 +60,10 @@ type listed struct {
 	Stores       []string         `json:"stores,omitempty"` // the stores with a copy, if several stores are listed
 }
 
-// verified returns the column VERIFIED: the time and result of the last verification. Saving a backup counts as its first
-// verification. A passed rehearsal counts too. It is shown even if a later verification has passed, if that verification
-// checked only the stored bytes.
+// verified returns the column VERIFIED: the time and result of the backup's last verification. Saving the backup counts as its
+// first verification, and a passed rehearsal (a test restore) also counts as one.
+//
+// A passed rehearsal is shown in place of a later, passed verification that checked only the stored bytes.
 func (l listed) verified() string {
 	v := l.Verification
 	r := l.Rehearsal

@@ -21,7 +21,7 @@ type content struct {
 	problems []snapshot.Problem
 	rows     []listed           // without --history
 	sound    []*snapshot.Backup // with --history: the backups not known to be damaged
-	lineages []*replay.History  // with --history: the histories of the sound backups
+	lineages []*replay.History  // with --history: the change history of each lineage that has a backup in the sound field
 
 	// suspicious is the store's newest backup, if that backup is suspicious. trusted is the last trusted backup. Both may be nil.
 	suspicious, trusted *snapshot.Backup
@@ -108,7 +108,8 @@ func noBackups(ctx context.Context, c *cmdline.Call, o *option.Store, stores *so
 	return nil
 }
 
-// printStores prints a list for each store, because each copy has its own holds and proofs.
+// printStores prints a separate list of backups for each store. The same backup can have different holds (protection from
+// pruning) and verification results in different stores.
 func (o *listOptions) printStores(c *cmdline.Call, stores []source.Store, all []*content) error {
 	w := c.Stdout
 	for i, in := range all {

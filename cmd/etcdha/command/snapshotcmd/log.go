@@ -83,8 +83,9 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 	return o.print(ctx, c, from, l)
 }
 
-// print reads and prints the changes. If their keys turn out to use another prefix, it starts again with that prefix.
-// The prefix cannot be detected in advance, because captured changes come without a db.
+// print reads and prints the changes. It assumes that the Kubernetes keys in etcd begin with l.Prefix. If they turn out to have
+// another prefix, it starts again with that prefix. The prefix cannot be detected in advance, because the change log includes
+// no db file to inspect.
 func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l kubernetes.LogOptions) error {
 	out := newChangeList(c, o.format)
 	r := &logReader{logOptions: o, Call: c, log: kubernetes.NewLog(l, out.print), since: l.Since}

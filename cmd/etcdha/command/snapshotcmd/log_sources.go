@@ -127,7 +127,8 @@ func (r *logReader) addSpan(ctx context.Context, h *replay.History, s changelog.
 	return err
 }
 
-// addBackups adds the backups' revisions that have not been read yet. The parameter "until" is the last revision to add.
+// addBackups reads the changes in the given backups and adds them to r.log. It skips revisions that were already read, and
+// stops after revision until.
 func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, until int64) error {
 	for _, b := range backups {
 		p := b.Period()
@@ -141,7 +142,8 @@ func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, b
 		r.advance(p)
 
 		err := r.addSnapshot(ctx, source.FromBackup(&own, b, cmdline.Now), until)
-		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 { // the captured changes that follow can still be listed
+		// If the change log continues after this backup, only warn, because those later changes can still be listed.
+		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 {
 			r.Log.Warn("cannot read the history in a backup, so its changes may be missing from the list", "id", b.ID, "error", err)
 		} else if err != nil {
 			return err
@@ -190,7 +192,8 @@ func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) 
 	}
 }
 
-// leaseRenewal is how often a kubelet renews its Lease. The first timestamp in a history can lag its first change by this much.
+// leaseRenewal is how often a kubelet renews its Lease. The earliest timestamp found in etcd's history can therefore be this
+// much later than the earliest change.
 const leaseRenewal = 10 * time.Second
 
 // logEnd logs that the list ends with the newest backup, and lacks later changes.

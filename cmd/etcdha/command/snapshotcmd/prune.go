@@ -117,10 +117,10 @@ func (o *pruneOptions) retype(c *cmdline.Call) string {
 	return "etcdha snapshot prune" + c.Repeat(keep...) + o.source.Store.Repeat(c) + connection
 }
 
-// plan computes the prune plan, and consults the live cluster that the flags or the configuration name.
+// plan computes the prune plan. If the flags or the configuration name a live cluster, it consults that cluster.
 //
-// An etcd that is found on this host or in the environment may be unrelated to the store. It is used only to choose
-// among several active lineages.
+// Otherwise, an etcd may still be found on this host or through environment variables. That etcd may be unrelated to the store,
+// so it is consulted only to choose between several lineages (series of backups) that are still in use.
 func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*snapshot.PrunePlan, error) {
 	plan := func(connect func(context.Context) (*snapshot.Cluster, error)) (*snapshot.PrunePlan, error) {
 		catalog.Connect = connect
@@ -154,7 +154,8 @@ func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snaps
 	return plan(nil)
 }
 
-// printExpiry prints the command that removes earlier lineages, unless the policy already lets them expire.
+// printExpiry prints a command that removes the backups of earlier lineages, such as those from before a restore. It prints
+// nothing if the retention policy already lets these backups expire.
 func (o *pruneOptions) printExpiry(c *cmdline.Call, catalog *snapshot.Catalog, plan *snapshot.PrunePlan) {
 	if len(plan.Others) == 0 || o.keep.Policy.Lineages > 0 || catalog.Lineage != "" {
 		return
@@ -183,7 +184,8 @@ func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f opt
 
 // complete builds and validates the retention policy for the store at url.
 func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
-	// Any --keep flag replaces all configured rules. Only --keep-lineages adds to them.
+	// If the user passes any of these --keep flags, the configured retention rules are ignored. --keep-lineages is not in the
+	// list, because it is combined with the configured rules.
 	hasRule := c.IsTyped("keep-within", "keep-moments",
 		"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly")
 	if configured, ok := o.source.Store.ConfiguredKeep(url); ok && !hasRule {

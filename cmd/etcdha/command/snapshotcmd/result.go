@@ -27,8 +27,10 @@ type saveResult struct {
 	Checks     snapshot.Checks `json:"checks,omitempty"`
 }
 
-// formatFlag returns --write-out for snapshot save. An unknown format after -w is only a warning, because released
-// versions accept it. After -o, which those versions lack, it is an error.
+// formatFlag returns the --write-out flag of "snapshot save", which is also spelled -w and -o.
+//
+// An unknown format given with -w causes only a warning, because released versions of etcdha accept it. Those versions have no
+// -o, so an unknown format given with -o is an error.
 func (o *saveOptions) formatFlag() cli.Flag {
 	flag := o.format.ResultFlag()
 	check := flag.Action

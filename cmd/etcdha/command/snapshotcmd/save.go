@@ -130,7 +130,8 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		if s.File == "" && s.Out == nil {
 			return lost
 		}
-		writer = new(option.Writer) // FILE still gets the snapshot; the stores' errors are returned at the end
+		// No store is usable. Still save the snapshot to FILE, and return the stores' errors at the end.
+		writer = new(option.Writer)
 	}
 
 	config, err := o.etcd.Config(ctx, c)
@@ -173,7 +174,8 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 
 func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) error {
 	for i, stored := range saved.Stores {
-		isShown := c.Bars && console.IsTerminal(c.Stdout) // cron jobs usually discard stdout
+		// Assume that the user sees stdout only if it is a terminal. Cron jobs usually discard stdout.
+		isShown := c.Bars && console.IsTerminal(c.Stdout)
 		if stored.Err == nil && !stored.Backup.Trusted() && !isShown {
 			warnOfSuspicious(c, stored, o.store.RepeatFor(c, urls[i]))
 		}

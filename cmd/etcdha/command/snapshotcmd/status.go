@@ -99,7 +99,7 @@ func status(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 }
 
 func printStatus(w io.Writer, o statusOutput, f option.Format) {
-	// etcdutl's line or table comes first, so that scripts can parse it.
+	// Start with the same output as "etcdutl snapshot status", so that scripts written for etcdutl can parse it.
 	f.PrintRows(w, []string{"hash", "revision", "total keys", "total size", "version"}, [][]string{{
 		fmt.Sprintf("%x", o.Hash), fmt.Sprint(o.Revision), fmt.Sprint(o.TotalKey), humanize.Bytes(uint64(o.TotalSize)), o.Version,
 	}})

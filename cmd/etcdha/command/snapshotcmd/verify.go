@@ -84,8 +84,8 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 		return err
 	}
 
-	// A key that cannot decrypt the backup is an error only with --identity. Without that flag, verifying the stored
-	// bytes is enough.
+	// If no key can decrypt the backup, that is an error only when --identity is set. Without that flag, it is enough to verify
+	// the encrypted bytes as they are stored.
 	var wrongKey error
 	if c.IsSet("identity") {
 		wrongKey = in.Readable()
