@@ -98,7 +98,8 @@ func (c *cluster) updateCapture(state *status.Capture, complete time.Time, err, 
 
 	hasBegun := before.Complete.IsZero() && !complete.IsZero()
 	if hasChanged := (err != nil) != (before.Err != ""); hasChanged || hasBegun {
-		// Observe the stores again: the change log may cover a new period, or may have lost its base backup.
+		// The capture has just started, failed or recovered, so read the stores again. The change log may now cover a new
+		// period, or the backup that it starts from may be gone.
 		signal(c.observeNow)
 	}
 }

@@ -251,14 +251,13 @@ func (c *cluster) accept() bool {
 	return true
 }
 
-// isIdle reports whether this instance can hand the cluster over to another instance.
+// isIdle reports whether this instance can hand the cluster over to another instance. Two things prevent a handover.
 //
-// A running attempt prevents a handover, but the pause between two attempts does not. An unsaved record also prevents a handover,
-// because the other instance would run the slot again. After maxRecordWait, the record no longer prevents a handover, because the
-// other instance may be able to reach the store.
+// The first is a running attempt of a job. The pause between two attempts does not count. If this instance's snapshots or
+// reachability checks keep failing, a handover may interrupt any attempt, except a backup that is expected to succeed.
 //
-// If this instance's snapshots or reachability checks keep failing, a handover may interrupt any attempt, except a backup that is
-// expected to succeed.
+// The second is a job result that no store has accepted yet, because the other instance would repeat that run. After
+// maxRecordWait, the handover is allowed anyway, because the other instance may be able to reach the store.
 func (c *cluster) isIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -278,19 +277,19 @@ func (c *cluster) isIdle() bool {
 
 // isSaving reports whether a backup is running and is expected to succeed. c.mu must be held.
 //
-// A backup is expected to succeed even if reachability checks are failing. The load of the backup itself may make them fail, and
-// another instance would have the same problem.
+// A backup is expected to succeed unless the previous attempt failed. Failing reachability checks are ignored, because the
+// backup's own load may cause them, and another instance would have the same problem.
 func (c *cluster) isSaving() bool { return c.runningSaves > 0 && !c.saveFailed }
 
-// takeoverMargin is the time that an instance gets for a backup in addition to the job's deadline. It is longer than
-// other instances need to see a new backup in the stores.
+// takeoverMargin is added to the snapshot job's deadline to give the time after which another instance may try to take the
+// backup. The margin is longer than other instances need to notice a new backup in the stores.
 const takeoverMargin = 15 * time.Minute
 
-// overdueTurns returns how long the next backup has been overdue, in turns. A turn is the time that one instance gets
-// to take the backup.
+// overdueTurns returns how long the next backup has been overdue, measured in turns. Instances may try the backup one after
+// another, and a turn is the time that each instance gets.
 //
-// The result is based on the backups in the stores, not on job records. Several instances may be taking backups, and a record
-// shows the run of only one.
+// The delay is measured from the backups in the stores, not from the job's history. Several instances may be taking backups,
+// but the history stores only one instance's result for each scheduled time.
 func (c *cluster) overdueTurns() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -301,7 +300,8 @@ func (c *cluster) overdueTurns() int {
 		return 0
 	}
 
-	// Do not count the time before this instance started. All instances may have been down and started together, as after an update.
+	// Measure the delay from this instance's start at the earliest. All instances may have been down and then started together,
+	// for example after an update. In that case, no instance could take a backup before the start.
 	from := j.since
 	if b := c.lastSeen().Newest(); b != nil {
 		slot := j.Schedule.Next(b.Started)

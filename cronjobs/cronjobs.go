@@ -90,12 +90,12 @@ type Records interface {
 	// Last returns the record of the newest slot of a job, or nil if no run was recorded.
 	Last(ctx context.Context, job jobname.Name) (*status.Record, error)
 
-	// Unrecorded builds a record for the newest backup if the snapshot job left no record of it. This happens when the instance was
-	// killed, or has not written the record yet. The argument is the result of [Records.Last]. Unrecorded returns nil if no backup
-	// is newer than that record.
+	// Unrecorded reconstructs the record of the snapshot job's last run from the newest backup. The real record is missing if
+	// the instance that took the backup was killed, or has not written the record yet. Pass the result of [Records.Last] as
+	// last. Unrecorded returns nil if no backup is newer than last.
 	//
-	// In the result, Instance is empty. Missed is the number of slots since the given record that have no backup, or 0 if the given
-	// record is nil. The next record that is written includes these missed slots.
+	// In the result, Instance is empty. Missed is the number of scheduled times since last that have no backup, or 0 if last is
+	// nil. The reconstructed record is not stored, so the next stored record includes this count.
 	Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error)
 
 	// Add writes a record. It returns [ErrRecorded] if the slot already has a record.

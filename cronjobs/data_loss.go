@@ -76,8 +76,8 @@ func (c *cluster) sendSuspicious(store string, b *status.Backup) {
 			c.config.Name, b.ID, b.Suspicious)})
 }
 
-// notifyNewLineage sends an event when the newest trusted backup begins a new lineage. It checks only the first store
-// that has backups, because each store may begin a separate lineage.
+// notifyNewLineage sends an event when the newest trusted backup begins a new lineage, which means that the cluster was
+// restored or recreated. Each store may name the new lineage differently, so only the first store that has backups is checked.
 func (c *cluster) notifyNewLineage(previous status.Cluster) {
 	i := slices.IndexFunc(previous.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
 

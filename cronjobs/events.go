@@ -38,9 +38,9 @@ func (c *cluster) addTrouble(what string, err error) {
 	c.troubles = newest
 }
 
-// reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or forgotten. For
-// jobs, the period is measured between the scheduled times. Two runs of a daily job can end less than a day apart, which would
-// skip a reminder.
+// reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or forgotten.
+// For jobs, the period is measured between the scheduled times of the runs, not between their ends. Two runs of a daily job can
+// end less than a day apart, and the second run would then send no reminder.
 const reminderPeriod = 24 * time.Hour
 
 // logRun logs the result of a run. A watch job, such as health, is logged at debug level unless it has a new failure.

@@ -9,10 +9,11 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Inspect observes each cluster once and returns the state of all clusters. Call it instead of [Daemon.Run]. It changes
-// nothing and sends no event.
+// Inspect observes each cluster once and returns the state of all clusters. Call it instead of [Daemon.Run]. It changes nothing
+// and sends no event.
 //
-// The result matches the view of a passive instance that has run since the first backup, but does not name the active instance.
+// The result is what a passive daemon would report if it had been running since the first backup. Unlike such a daemon, Inspect
+// does not report which instance is active.
 func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
 	var all errgroup.Group
 	all.SetLimit(d.file.Concurrency)
@@ -54,7 +55,8 @@ func (c *cluster) inspect(ctx context.Context) {
 	o := newOpenCluster(c, w)
 	var group fail.Group
 	for _, j := range c.jobs {
-		group.Go(func() { _ = o.readLast(ctx, j) }) // the observation of the stores reports the error
+		// Ignore the error here, because the Observe call below reports unreadable stores.
+		group.Go(func() { _ = o.readLast(ctx, j) })
 	}
 
 	c.storeObservation(w.Observe(ctx))

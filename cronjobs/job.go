@@ -49,13 +49,14 @@ func newJob(cluster string, j config.Job, now time.Time) *job {
 
 // pastRuns returns the history from which the job's next run is planned. The cluster's mu must be held.
 //
-// Other instances may have run the job before this term began. A run from before this term therefore counts only after the stored
-// records have been read. For a watch job, such a run never counts: the job writes no record while its result stays the same, so
-// its newest record may be much older than its last run.
+// If j.last is from before this instance became active, another instance may have run the job since. Such a j.last is therefore
+// ignored until the stored records have been read. For a frequent read-only job such as health, it is always ignored. That job
+// writes no record while its result stays the same, so its newest record may be much older than its last run.
 func (j *job) pastRuns() pastRuns {
 	p := pastRuns{last: j.last, from: j.termStart, neverRan: j.isLoaded && j.last == nil}
 	if p.neverRan && !j.Name.Traits().Watch {
-		// Include the slots before this term, because the job's first run may have been interrupted in an earlier term.
+		// Also consider the scheduled times from before this instance became active. The job's first run may have been
+		// interrupted then, without leaving a record.
 		p.from = j.since
 	}
 
@@ -86,10 +87,12 @@ func (j *job) isRescheduled() bool {
 	return j.Name == jobname.Defrag && j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
 }
 
-// mergeRecords updates the job with the results of [Records.Last] and [Records.Unrecorded]. The cluster's mu must be held.
+// mergeRecords updates the job with last, the result of [Records.Last], and found, the result of [Records.Unrecorded]. The
+// cluster's mu must be held.
 //
-// An unsaved record may have been made before the last stored record was known, so mergeRecords counts its missed slots again. If
-// an unsaved record and the result of Unrecorded describe the same run, the unsaved record is used, because it has more detail.
+// The job may have records in memory that no store has accepted yet. Their counts of missed runs may have been computed before
+// last was known, so mergeRecords computes the counts again. If such a record describes the same run as found, it is used
+// instead of found, because it has more detail.
 func (j *job) mergeRecords(last, found *status.Record) {
 	newest := last
 	if last != nil {
@@ -113,21 +116,24 @@ func (j *job) mergeRecords(last, found *status.Record) {
 	}
 }
 
-// replaces reports whether r should replace the job's last known record. This is the case if r has a later slot. It is also the
-// case if the last known record was only derived from a backup, and r is the real record of the same run. The real record already
-// counts the slots that were missed before that run; see [unreportedMisses].
+// replaces reports whether r should replace last, the job's last known record. It should in two cases. Either r is for a later
+// scheduled time, or last was only reconstructed from a backup and r is the real record of the same run. In the second case, no
+// count of missed runs is lost, because the real record has its own; see [unreportedMisses].
 func replaces(r, last *status.Record) bool {
 	if last == nil || r.Slot.After(last.Slot) {
 		return true
 	}
-	during := last.Passed && !last.Started.After(r.Finished) // the backup of a slow run can begin in a later slot
+	// A slow run can start its backup after the next scheduled time. The two records then have different slots, so compare
+	// their times as well.
+	during := last.Passed && !last.Started.After(r.Finished)
 	return last.Instance == "" && r.Instance != "" && (r.Slot.Equal(last.Slot) || during)
 }
 
-// recount sets the number of missed slots in each of the given runs. The runs are sorted, and come after the last stored record.
+// recount sets the Missed field (the number of scheduled times that were skipped) in each of the given runs. The runs are
+// sorted, and come after last, the last stored record.
 //
-// The parameter named found is the result of [Records.Unrecorded], and may be nil. Its Missed field counts the slots that have no
-// backup. The runs up to its slot together report no more missed slots than that.
+// The parameter found is the result of [Records.Unrecorded], and may be nil. found.Missed counts the scheduled times that have
+// no backup. It is an upper limit for the sum of Missed over all runs up to found.Slot.
 func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 	before := last
 	left := 0

@@ -107,7 +107,8 @@ func (c *cluster) storeObservation(seen status.Observation) (before status.Clust
 		seen.Observed = c.observed.Observed
 	}
 	if seen.Revision == 0 {
-		seen.Lost = c.observed.Lost // without a revision, it is unknown whether the data loss is resolved
+		// No revision was observed, so it is unknown whether an earlier data loss is resolved. Keep the earlier value.
+		seen.Lost = c.observed.Lost
 	}
 	if seen.Stores == nil { // only the members were observed
 		seen.Stores = c.observed.Stores
@@ -172,7 +173,8 @@ func (c *cluster) urlOf(store string) string {
 func (o *openCluster) catchUp() {
 	for _, j := range o.cluster.jobs {
 		if o.cluster.mayBeBehind(j) {
-			_ = o.readLast(o.cluster.accepting, j) // the active instance and the observation of the stores report the error
+			// Ignore the error here. The active instance reports it, and so does the periodic check of the stores.
+			_ = o.readLast(o.cluster.accepting, j)
 		}
 	}
 }

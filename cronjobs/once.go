@@ -177,8 +177,8 @@ func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) 
 	return nil, nil, fail.Usagef("no cluster %s in %s", name, d.file.Path)
 }
 
-// once runs a job one time. If this instance does not hold the election lock, the run gets a slot outside the schedule, because
-// another instance may be about to run the most recent slot.
+// once runs a job one time. If this instance does not hold the election lock, the run is recorded under the current time
+// instead of the most recent scheduled time. Another instance may be about to run the job for that scheduled time.
 func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, locked bool) (status.Record, error) {
 	slot := func(now time.Time) plan {
 		if locked {
@@ -219,8 +219,8 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	p := slot(c.o.Now())
 	if err != nil { // without the records, it is unknown whether the most recent slot has run
 		p = plan{slot: c.o.Now().Truncate(time.Second).UTC()}
-		// Allow the record to be written although the earlier records are unknown. This process exits after the run, so it cannot write
-		// the record later.
+		// Mark the job's history as loaded, although reading it failed, because a record is written only for a loaded job. A
+		// daemon would write the record later, but this process exits after the run.
 		j.isLoaded = true
 	}
 	return t.runSlot(ctx, j, p, leave)

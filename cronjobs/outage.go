@@ -28,8 +28,8 @@ const (
 	// emergencyDeadline limits the time of one emergency backup.
 	emergencyDeadline = time.Hour
 
-	// maxSilence is how long the member may fail to respond before its time without a leader is counted from zero again. It spans
-	// several requests, and is shorter than outageAfter.
+	// maxSilence limits how long the local member may fail to respond. After a longer silence, the timer that measures how long
+	// the member has had no leader restarts from zero. maxSilence covers several requests, and is shorter than outageAfter.
 	maxSilence = outageAfter / 2
 )
 
@@ -116,7 +116,8 @@ func (w *watcher) poll() {
 
 	m, err := w.survivor.Local(ctx)
 	now := w.cluster.o.Now()
-	if err != nil || m == nil { // the regular observation reports an unresponsive member
+	// A member that does not respond is not reported here. The periodic observation of the cluster reports it.
+	if err != nil || m == nil {
 		v := w.state
 		if !v.outage.isOngoing {
 			return
@@ -209,8 +210,8 @@ func (w *watcher) end() {
 		Text: fmt.Sprintf("%s: the outage of member %s is over", c.config.Name, e.Member)})
 }
 
-// setLocalHasLeader records whether the local member has a leader. While it has a leader, the status hides the
-// emergency, even if the outage has not formally ended yet.
+// setLocalHasLeader records whether the local member has a leader. The status stops showing the emergency as soon as the member
+// has a leader. The outage itself ends only after the member has had a leader for outageAfter.
 func (c *cluster) setLocalHasLeader(hasLeader bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

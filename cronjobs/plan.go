@@ -37,10 +37,11 @@ type plan struct {
 	isExtra bool // whether the run repeats a failed run outside the schedule; see [recheck]
 }
 
-// planNext decides which slot of a job runs next.
+// planNext decides for which slot (scheduled time) a job runs next.
 //
-// If several slots have elapsed, the newest slot runs and the others are missed. All slots that elapsed during a
-// successful run are missed. After a failed run, the newest elapsed slot still runs.
+// If several slots have passed, the job runs only for the newest, and the others count as missed. There is one exception: slots
+// that passed while a successful run was still in progress all count as missed. If that run failed, the job still runs for the
+// newest slot.
 func planNext(j config.Job, jitter time.Duration, p pastRuns, now time.Time) plan {
 	base := p.from.Add(-jitter)
 	var busyUntil time.Time
@@ -72,7 +73,9 @@ func planNext(j config.Job, jitter time.Duration, p pastRuns, now time.Time) pla
 		return plan{slot: slot, at: at}
 	}
 
-	if newest := j.Schedule.Latest(now.Add(-jitter)); newest.After(slot) { // Latest returns zero if the last slot was years ago
+	// Skip ahead to the newest scheduled time that has passed. Latest returns zero if that time was years ago, and slot then
+	// stays unchanged.
+	if newest := j.Schedule.Latest(now.Add(-jitter)); newest.After(slot) {
 		slot = newest
 	}
 	if slot.Add(jitter).Before(busyUntil) {
@@ -94,8 +97,8 @@ func planFirstBackup(j config.Job, jitter time.Duration, base, now time.Time) pl
 	return plan{slot: slot, at: slot.Add(jitter), missed: j.Schedule.Between(base, slot, MaxMissed)}
 }
 
-// planNow plans an immediate run. The run takes the most recent slot of the schedule, so that a CronJob fills the same
-// slots as a daemon. If that slot has already run, the run gets a slot outside the schedule.
+// planNow plans an immediate run. The run counts as the run for the most recent scheduled time (slot), so that a CronJob leaves
+// the same job history as a daemon. If the job has already run for that time, [planUnscheduled] plans the run instead.
 func planNow(j config.Job, last *status.Record, now time.Time) plan {
 	latest := j.Schedule.Latest(now)
 	if latest.IsZero() || last != nil && !last.Slot.Before(latest) {
@@ -109,11 +112,12 @@ func planNow(j config.Job, last *status.Record, now time.Time) plan {
 	return p
 }
 
-// planUnscheduled plans a run with a slot outside the schedule. The slot is the current second, or the first second
-// after the last run if that is later.
+// planUnscheduled plans a run outside the schedule. Every run needs a slot, the time that identifies it. This run's slot is the
+// current second, or the first second after the last run if that is later.
 //
-// Two runs must not share a slot. A slot has only one record, and all work since the start of a slot counts as the work of that
-// slot's run. The run waits for its slot to begin, so that its backup is not older than the slot.
+// Two runs must not share a slot, for two reasons: only one result can be stored per slot, and any work done since a slot's
+// time is credited to that slot's run. If the slot is in the future, the run waits for it, so that its backup is not older than
+// the slot.
 func planUnscheduled(last *status.Record, now time.Time) plan {
 	p := plan{slot: now.Truncate(time.Second).UTC(), at: now}
 	if last == nil {

@@ -15,17 +15,19 @@ const (
 	// reachRetry is the time until the next reachability check after a failed check.
 	reachRetry = 5 * time.Second
 
-	// reachGrace is how long the active instance keeps the cluster after a failed check. Within this time, passive
-	// instances with the same problem withdraw from the election. An outage that affects all instances therefore causes
-	// no handover.
+	// reachGrace is how long the active instance stays active after it has failed to reach the members or the stores. Within
+	// this time, any passive instance that has the same problem withdraws from the election. If an outage affects all
+	// instances, no instance is then left to take over, so no handover happens.
 	reachGrace = reachPeriod + 10*time.Second
 
-	// reachBackoff is how long a passive instance stays out of the election after an outage longer than reachGrace. The delay lets
-	// the active instance notice the end of the outage first, so that it keeps the cluster.
+	// reachBackoff is how long a passive instance waits before it rejoins the election, after it could not reach the members or
+	// the stores for longer than reachGrace. The wait lets the active instance notice first that access works again, so that it
+	// stays active.
 	reachBackoff = 3 * reachRetry
 
-	// relapseWithin is how long after the end of a backoff a new failed check doubles the next backoff. Under overload, the checks
-	// of all instances fail intermittently. One successful check then does not show that an instance should take over.
+	// relapseWithin is the period after a backoff in which another failed check counts as a relapse. A relapse doubles the next
+	// backoff. The reason is overload: it makes the checks of all instances fail intermittently, so one successful check does
+	// not show that an instance is fit to take over.
 	relapseWithin = 2 * time.Minute
 
 	// maxBackoff is the longest time that an instance stays out of the election after its checks pass again.
@@ -56,7 +58,8 @@ func (l *failureStreak) update(hasFailed bool, now time.Time) {
 	}
 }
 
-// nextBackoff returns how long a passive instance stays out of the election if the failures end now.
+// nextBackoff returns how long a passive instance must wait before it rejoins the election, assuming that its checks pass again
+// from now on.
 func (l *failureStreak) nextBackoff(now time.Time) time.Duration {
 	switch {
 	case l.began.Sub(l.backoffUntil) < relapseWithin:
@@ -120,7 +123,7 @@ func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 
 	isRepaired := !hasFailed && c.impaired.isLasting(now)
 	if isRepaired || c.sawCommonFailureEnd() {
-		// The cause of this instance's failed snapshots is gone.
+		// Whatever made the snapshots fail on this instance has ended, so forget the failures.
 		c.failingSince = time.Time{}
 		c.ineligibleUntil = time.Time{}
 	}

@@ -71,8 +71,8 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 	case last.Passed:
 		r.isWanted = probe(warningPeriod)
 	case j.Name == jobname.Defrag:
-		// Defragmentation disturbs the members, so repeat the job only if MayPass has just found nothing to defragment. The extra run
-		// then only clears the failure.
+		// Defragmentation disturbs the members. Repeat the failed job only if MayPass has just found that no member needs
+		// defragmenting. Such a run defragments nothing, and only replaces the job's failed result with a success.
 		r.isWanted = probe(probePeriod)
 	case c.hasImproved(j):
 		r.isWanted = true

@@ -33,7 +33,8 @@ func errorKind(err error) string {
 	switch {
 	case isLate:
 		return status.KindDeadline
-	case hasKind && own.Kind() == status.KindChanges: // a separate kind, because a good backup does not fix a failed change log
+	case hasKind && own.Kind() == status.KindChanges:
+		// Errors of the change log get their own kind, because a later successful backup does not fix them.
 		return status.KindChanges
 	case hasKind && own.Kind() == status.KindPutOff:
 		return status.KindPutOff
@@ -143,8 +144,8 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 
 const (
 	// ineligibleAfter is how long snapshots must keep failing before another instance should take over. A single failure can
-	// have any cause. Several failures within seconds also prove little: the host may be cut off and about to lose the
-	// lock.
+	// have any cause. Several failures within seconds also prove little: the host may have lost its connection to etcd, in
+	// which case it is about to lose the election lock anyway.
 	ineligibleAfter = 30 * time.Second
 
 	// ineligibleFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
@@ -166,10 +167,11 @@ func (c *cluster) updateEligibility(passed bool) {
 	}
 }
 
-// unreportedMisses returns the number of missed slots that the next record must report on behalf of the given record.
+// unreportedMisses returns how many of the missed runs in last must be carried over into the job's next record.
 //
-// The number is 0 unless the given record was only derived from a backup, as when an instance was killed before writing the real
-// record. A derived record is never stored, so its missed slots would otherwise go unreported.
+// Normally the result is 0, because a stored record reports its own missed runs. However, last may have been reconstructed from
+// a backup, for example because an instance was killed before it wrote the record. A reconstructed record is never stored, so
+// its missed runs would otherwise go unreported.
 func unreportedMisses(last *status.Record) int {
 	if last == nil || last.Instance != "" {
 		return 0
@@ -200,7 +202,8 @@ func (o *openCluster) saveRecord(ctx context.Context, j *job, r status.Record) {
 // flushRecords writes the unsaved records, oldest first. It stops at the first failed write and returns the error.
 //
 // The caller must first read the job's last stored record; see [job.mergeRecords]. Another instance may have stored a later
-// record, which counts the runs of the unsaved records as missed. Writing the unsaved records would then contradict that record.
+// record in the meantime. That instance did not know of this instance's unsaved runs, so its record reports them as missed.
+// Writing the unsaved records would contradict that report.
 func (o *openCluster) flushRecords(ctx context.Context, j *job) error {
 	c := o.cluster
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)

@@ -26,5 +26,6 @@ func (c *cluster) untilNextCheck(period time.Duration) time.Duration {
 // regular check.
 func (c *cluster) mayRetry() bool { return c.retries.Allow() }
 
-// hasSpareRetry is like [cluster.mayRetry], but for a healthy cluster. It leaves half of the budget to clusters in trouble.
+// hasSpareRetry is like [cluster.mayRetry], but allows a retry only while more than half of the shared retry budget is left.
+// Healthy clusters use it, so that clusters with problems can still retry.
 func (c *cluster) hasSpareRetry() bool { return c.retries.Tokens() > retryBurst/2 && c.mayRetry() }

@@ -18,7 +18,7 @@ import (
 // so that the next active instance runs its slot.
 var errInterrupted = errors.New("the run was interrupted")
 
-// run is a run of one slot with all its attempts.
+// run holds the state of one scheduled run of a job, across all its attempts.
 type run struct {
 	term       *term
 	job        *job
@@ -93,7 +93,7 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, r.job.Deadline)
 	defer cancel()
 
-	// Release the current attempt's place at the gate, even after a panic.
+	// Stop counting the current attempt toward the limit of concurrent runs, even after a panic.
 	defer func() {
 		if leave != nil {
 			leave()
@@ -215,9 +215,9 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 	}), true
 }
 
-// acquire waits for a place at the daemon's gate. For an exclusive job, it also takes the cluster's exclusive semaphore. It never
-// keeps the place while it waits for the semaphore, or the semaphore while it waits for a place. It returns false if ctx ends or
-// the cluster is stopped.
+// acquire waits until the gate, which limits the daemon's concurrent runs, admits this run. For an exclusive job, it also takes
+// the cluster's exclusive semaphore. It never holds one of the two while it waits for the other. It returns false if ctx ends
+// or the cluster is stopped.
 func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 	ctx, cancel := c.untilStopping(ctx)
 	defer cancel()
@@ -233,11 +233,12 @@ func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 		default:
 		}
 
-		// Another exclusive job is running. Give up the place at the gate while waiting for that job, so that other runs can use the
-		// place.
+		// Another exclusive job is running. While this run waits for that job, it leaves the gate, which limits the number of
+		// concurrent runs, so that another run can start.
 		c.gate.leave(name == jobname.Snapshot)
 		select {
-		case c.exclusive <- struct{}{}: // the other job has finished; queue at the gate again
+		case c.exclusive <- struct{}{}:
+			// The other job has finished. Release the semaphore at once, and wait for the gate's admission again.
 			<-c.exclusive
 		case <-ctx.Done():
 			return false
@@ -246,7 +247,8 @@ func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 	return false
 }
 
-// release frees the gate place and the semaphore that acquire took.
+// release undoes acquire: it stops counting the run toward the limit of concurrent runs, and frees the semaphore of an
+// exclusive job.
 func (c *cluster) release(name jobname.Name) {
 	if name.Traits().Exclusive {
 		<-c.exclusive

@@ -68,7 +68,8 @@ func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 	}
 
 	wg.Wait()
-	<-ctx.Done() // if lead returned early, the elector would call it again
+	// Do not return before the term ends, because the elector would then call this function again.
+	<-ctx.Done()
 
 	c.mu.Lock()
 	c.isActive = false
@@ -219,10 +220,11 @@ func (c *cluster) isLoaded(j *job) bool {
 	return j.isLoaded
 }
 
-// lacksLineage reports whether some store lacks a backup of the cluster's current lineage, which another store has received after
-// the given run. c.mu must be held.
+// lacksLineage reports whether a store has fallen behind since the given run: another store has received a backup of a new
+// lineage (a new history of the cluster), and this store has only older lineages. c.mu must be held.
 //
-// This happens after a restore. The capture of changes then saves a new base backup, but only to its own store.
+// This happens after a restore. The process that captures changes then needs a new backup to start from, and saves that backup
+// only to the store that it writes to.
 func (c *cluster) lacksLineage(last *status.Record) bool {
 	latest := c.lastSeen().Latest(status.Listed)
 	if latest == nil || !latest.Started.After(last.Finished) || latest.Started.After(c.o.Now()) {

@@ -43,7 +43,8 @@ func (c *cluster) isChangeDue(j *job, now time.Time) bool {
 	voters := c.lastSeen().SettledVoters()
 	noticed := c.change.noticed
 	isCurrent := voters != nil && slices.Equal(voters, c.change.voters)
-	awaitsRun := j.last.Started.Before(noticed) && !noticed.After(now) // the clock may have been set back
+	// A change that was noticed in the future is ignored, because it means that the clock was set back.
+	awaitsRun := j.last.Started.Before(noticed) && !noticed.After(now)
 	if !isCurrent || !awaitsRun || !j.plan.at.After(now) {
 		return false
 	}

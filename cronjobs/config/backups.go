@@ -57,7 +57,7 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 // Rehearsal configures how backups are rehearsed.
 type Rehearsal struct {
 	Members    int    // 1, 3 or 5; default 3
-	Kubernetes bool   // also rehearse the revision bump that Kubernetes needs
+	Kubernetes bool   // also rehearse raising the revision, as a restore for Kubernetes must
 	Etcd       string // path of the etcd binary, or "" for the built-in etcd
 }
 

@@ -109,7 +109,8 @@ func zone(name string, field **time.Location) key {
 
 		loc, err := time.LoadLocation(v.text)
 		switch {
-		case v.text == "Local": // time.Local.String would not work here: it returns "UTC" in a container
+		case v.text == "Local":
+			// Compare with the literal "Local", not with time.Local.String(), which returns "UTC" in a container.
 			r.reject(v, "the Local time zone can differ from host to host", "specify the time zone by name, as in Europe/Berlin")
 			return nil, false
 		case err != nil:

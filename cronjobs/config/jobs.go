@@ -142,7 +142,8 @@ func (r *reader) parsedSchedule(spec string, zone *time.Location) parsed {
 // checkJobs reports an error for each job that would always fail with the cluster's settings.
 func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 	for _, job := range c.Jobs {
-		if strings.Contains(job.Spec, Placeholder) { // an unresolved variable could be "off"
+		// Skip a job whose schedule comes from a variable with an unknown value, because that value could be "off".
+		if strings.Contains(job.Spec, Placeholder) {
 			continue
 		}
 

@@ -11,11 +11,11 @@ const (
 	// remindAfter is how long a problem lasts before its event is sent again.
 	remindAfter = 24 * time.Hour
 
-	// forgetAfter is how long an alert stays in the record after its last event. Alertmanager has ended the alert by then.
+	// forgetAfter is how long an alert stays stored after its last event. By then, Alertmanager has already expired the alert.
 	forgetAfter = 8 * remindAfter
 
-	// keptEnded is the maximum number of ended alerts in the record. Ended alerts are kept because some daemons and
-	// stores may still have them as open.
+	// keptEnded is the maximum number of ended alerts that stay stored. An ended alert is not deleted at once, because some
+	// daemons and stores may still have an outdated copy in which it is open.
 	keptEnded = 32
 )
 

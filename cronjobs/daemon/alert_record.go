@@ -18,9 +18,9 @@ const (
 	// alertsJob is the job name under which the alerts are stored, next to the records of the real jobs.
 	alertsJob = "alerts"
 
-	// keptStates is how many states of the alert record a store keeps. Each state is an object whose name follows from
-	// the previous name. A daemon that has read an outdated state therefore picks the name of a kept state, and the
-	// store refuses the write.
+	// keptStates is how many versions of the shared alert list a store keeps. Each version is an object whose name is derived
+	// from the previous version's name. Old versions are kept to detect conflicts: a daemon that has read an outdated version
+	// tries to write a name that still exists, and the store refuses the write.
 	keptStates = 20
 )
 
@@ -57,7 +57,8 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 		}
 
 		err = catalog.ReadJobRecord(ctx, c.listed[len(c.listed)-1], &c.state)
-		if errors.Is(err, fail.ErrVerification) { // the next write replaces a damaged state
+		// Damaged stored alerts are not an error, because the next write replaces them.
+		if errors.Is(err, fail.ErrVerification) {
 			return c, nil
 		}
 		return c, err
@@ -72,8 +73,8 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 	return all, err
 }
 
-// write saves the alerts in each store in turn. If two daemons write at once, the first working store decides which daemon
-// wins.
+// write saves the alerts in each store in turn. If two daemons write at once, the first working store accepts only one of the
+// writes. The other daemon gets [storage.ErrExist] and skips the remaining stores.
 func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
 	state := alertState{snapshot.Format, slices.Clone(all)}
 	isWritten := false
@@ -110,8 +111,8 @@ func addState(ctx context.Context, c *snapshot.Catalog, listed []snapshot.JobRec
 		return err
 	}
 
-	// Remove at most two old states. This call has added only one, so a backlog shrinks, and two removals still fit in the time
-	// limit.
+	// Remove at most two old versions of the alert list, so that the removals fit in the time limit. Each call adds only one
+	// version, so two removals are enough to shrink any backlog.
 	old := listed[:max(0, len(listed)+1-keptStates)]
 	for _, r := range old[:min(2, len(old))] {
 		_ = c.RemoveJobRecord(ctx, r) // an object lock or a bucket policy may forbid the removal

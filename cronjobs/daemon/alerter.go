@@ -132,7 +132,8 @@ func (t *alerter) observe(c *status.Cluster, now time.Time) {
 	}
 	t.since = since
 
-	// Note the jobs that may be failing for an outside reason.
+	// Record which jobs have an excuse for failing right now: the failure has a known cause, this instance is not the active
+	// one, or etcd is down.
 	for _, job := range c.Jobs {
 		isExplained := slices.ContainsFunc(t.problems, func(p problem) bool {
 			hasKnownCause := p.isSymptom || p.isNews || p.reason == reasonStore
@@ -193,7 +194,7 @@ func (t *alerter) isDue(p problem) bool {
 
 	now := t.view.now
 	since := t.since[keyOf(p)]
-	// The problem is outdated if another process has just ended its alert.
+	// If another process has just ended the alert for this problem, then this daemon's information is probably outdated.
 	isOutdated := slices.ContainsFunc(t.alerts, func(a alert) bool {
 		hasJustEnded := !a.isOpen() && !a.Event.Time.Before(since) && now.Sub(a.Event.Time).Abs() < settleDelay
 		return hasJustEnded && a.topic() == topicOf(p.Event) && t.self.owns(&a)
@@ -255,14 +256,14 @@ func (t *alerter) publish(events []notify.Event) {
 	}
 }
 
-// endUnrecorded sends the recovery events of jobs that have no alert in the record. A single run or an earlier version of
-// etcdha may have sent the failure without recording it.
+// endUnrecorded sends a job's recovery event even if no alert is stored for the job. The webhooks may still have received a
+// failure event, because "daemon --once" or an earlier version of etcdha may have sent one without storing an alert.
 func (t *alerter) endUnrecorded(reported []notify.Event) {
 	for _, e := range reported {
 		isRecorded := slices.ContainsFunc(t.alerts, func(a alert) bool {
 			isCurrent := a.isOpen() || a.Event.Time.After(e.Since)
-			// Also match the alerts of other clusters with the same name. A new copy of a cluster mistakes the failed
-			// runs of those clusters for its own.
+			// Count alerts of other clusters with the same name too. A new copy of a cluster shares their job history, so it
+			// mistakes their failed runs for its own, and would report a false recovery.
 			return isCurrent && a.topic() == topicOf(e)
 		})
 		if e.Kind == notify.Recovery && e.Cluster == t.view.Name && !isRecorded {

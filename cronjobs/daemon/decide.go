@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// doubtWait is how long the other daemons have to confirm an alert that one daemon wants to end. They read the alert record
-	// twice in that time.
+	// doubtWait is how long a daemon that wants to end an alert waits for another daemon to confirm that the problem still
+	// exists. During this wait, the other daemons read the shared list of alerts twice.
 	doubtWait = 2*dangerReadPeriod + judgePeriod/2
 
-	// maxDoubtPause is the longest pause before a daemon asks again for the confirmation of an alert. The pause doubles after
-	// each confirmation, because each request costs two writes.
+	// maxDoubtPause is the longest pause between two requests in which a daemon asks the other daemons to confirm an alert.
+	// Each request costs two writes, so the pause doubles whenever the alert is confirmed.
 	maxDoubtPause = 10 * time.Minute
 
 	// deliveryWait is how long an event may stay undelivered before other daemons also send it.
@@ -93,9 +93,10 @@ func (d *decision) review(a *alert) {
 	}
 }
 
-// reviewInherited handles an open alert about an earlier cluster, which this cluster has replaced. It ends the alert unless
-// another daemon confirms it. If this cluster has the same problem, the old alert stays open and ends together with the new
-// alert.
+// reviewInherited handles an open alert that was raised for an earlier cluster, which the current cluster has replaced. It ends
+// the alert, unless another daemon confirms that the problem still exists.
+//
+// If the current cluster has the same problem, the old alert stays open until the current cluster's own alert ends.
 func (d *decision) reviewInherited(a *alert) {
 	text, isKnown := d.view.recoveryText(a)
 	if !isKnown || d.hasProblem(a.topic()) {
@@ -103,12 +104,14 @@ func (d *decision) reviewInherited(a *alert) {
 	}
 
 	d.doubt(a, text)
-	if !a.isOpen() { // this cluster takes over the alert in order to deliver its recovery
+	// The alert has just ended. Claim it for the current cluster, so that this cluster's daemon delivers the recovery event.
+	if !a.isOpen() {
 		a.Witnesses = []witness{d.self.witness}
 	}
 }
 
-// doubt asks other daemons to confirm an alert, and ends it if none does.
+// doubt handles an open alert whose problem this daemon does not see. It asks the other daemons to confirm the problem, and
+// ends the alert if no daemon does.
 func (d *decision) doubt(a *alert, text string) {
 	now := d.view.now
 	isUnobserved := d.view.Observed.Before(a.Since) && a.Since.Before(now) // the members were last observed before the problem began
@@ -149,10 +152,14 @@ func (d *decision) raise(p problem) {
 		a = &d.next[len(d.next)-1]
 	case now.Sub(a.Event.Time).Abs() >= remindAfter:
 		a.Reasons = nil
-	case p.reason == status.ReasonTampered && !d.hasSentTampering: // do not trust the record: an attacker can write it too
+	case p.reason == status.ReasonTampered && !d.hasSentTampering:
+		// Send the tampering event even if the stored alert says that it was sent. An attacker who can tamper with backups can
+		// also write the stored alert.
 	case !about.isActiveOnly() && d.isOfOtherHost(a, p):
 		a.Confirmed = time.Time{}
-	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isStaleDown): // Alertmanager would repeat that the member is down
+	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isStaleDown):
+		// The alert still names a member as down that is no longer down. Remove that reason and send the alert again, or
+		// Alertmanager would keep repeating the outdated text.
 		a.Reasons = slices.DeleteFunc(slices.Clone(a.Reasons), d.isStaleDown)
 	case about.isActiveOnly() && !p.isNews, slices.Contains(a.Reasons, p.reason):
 		return
@@ -173,9 +180,11 @@ func (d *decision) isStaleDown(reason string) bool {
 	return strings.HasPrefix(reason, reasonDown) && !slices.ContainsFunc(d.problems, func(p problem) bool { return p.reason == reason })
 }
 
-// isCovered reports whether an open alert of another topic already describes the same incident as the problem.
+// isCovered reports whether the problem needs no alert of its own, because an open alert of another topic describes the same
+// incident.
 //
-// An alert about a job that failed on a store does not cover a later problem that puts the cluster in danger.
+// There is one exception. If the open alert is about a job that failed because of a store, a later problem that puts the
+// cluster in danger still gets its own alert.
 func (d *decision) isCovered(p problem) bool {
 	hasCommonCause := p.reason == reasonEtcd || p.reason == reasonStore && topicOf(p.Event).isActiveOnly()
 	return hasCommonCause && slices.ContainsFunc(d.next, func(a alert) bool {
@@ -185,8 +194,9 @@ func (d *decision) isCovered(p problem) bool {
 	})
 }
 
-// isOfOtherHost reports whether an alert is specific to another host: the daemon there confirmed the alert while this daemon
-// saw no problem. Such an alert, for example from a node that was reset, must not hide an outage of the cluster.
+// isOfOtherHost reports whether an alert describes a problem that only another host has, for example a node that was reset.
+// That is the case if the daemon on that host confirmed the alert at a time when this daemon saw no problem. Such an alert must
+// not suppress a later alert about an outage of the whole cluster.
 func (d *decision) isOfOtherHost(a *alert, p problem) bool {
 	return a.Keeper != d.self.Instance && a.Confirmed.After(d.view.Since) && a.Confirmed.Before(d.since[keyOf(p)])
 }

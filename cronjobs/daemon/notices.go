@@ -8,8 +8,9 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// newNotice returns the alert that records a notice. The alert counts as ended from the start. Its ID is a hash of content, so
-// the next active daemon recognizes the notice and does not repeat it.
+// newNotice returns an alert that records that a notice (a one-time event) was sent. A notice has no recovery, so the alert is
+// never open. The alert's ID is a hash of the content argument, so that the next active daemon recognizes the notice and does
+// not send it again.
 func newNotice(content string, e notify.Event) alert {
 	return alert{ID: digest(content), Since: e.Time, Event: e}
 }
@@ -49,8 +50,9 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 	}))
 }
 
-// announce sends a notice unless it is already in the alert record. If it is, announce renews the notice's timestamp
-// once per remindAfter, so that the notice does not expire while it is still true.
+// announce sends a notice (a one-time event), unless the stored alerts show that it was already sent. For a notice that was
+// already sent, it renews the stored timestamp once per remindAfter. The stored entry therefore does not expire while the
+// notice is still true.
 func (d *decision) announce(notice alert) {
 	i := slices.IndexFunc(d.next, func(a alert) bool { return a.ID == notice.ID })
 	if i < 0 {

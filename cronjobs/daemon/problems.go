@@ -20,8 +20,8 @@ const (
 	// member is over by then.
 	dangerDelay = 30 * time.Second
 
-	// downDelay is how long a member must be down before an alert is sent. The attempts of the health job add up to the same
-	// time.
+	// downDelay is how long a member must be down before an alert is sent. It equals the total time for which the health job
+	// retries before it fails.
 	downDelay = 35 * time.Second
 
 	// settleDelay is the delay before an alert for a problem that may already be over. It is longer than the time between two
@@ -44,7 +44,7 @@ const (
 	reasonDown  = "down " // a prefix, followed by the name of the member that is down
 )
 
-// topic identifies what an alert is about. A recovery ends the earlier events that have the same topic.
+// topic identifies what an alert is about. A recovery event resolves the earlier events that have the same topic.
 type topic struct {
 	subject notify.Subject
 	job     string
@@ -81,8 +81,8 @@ type view struct {
 	instance string
 	now      time.Time
 
-	// excused holds, for each job, the last time when something outside the job could explain a failure, such as an
-	// outage. The time also advances while this instance is not the active one.
+	// excused holds, for each job, the last time when a failure of the job could be blamed on an outside cause, such as an
+	// outage. Any time during which this instance is not the active one counts as such a time.
 	excused map[jobname.Name]time.Time
 }
 
@@ -148,7 +148,9 @@ func (v view) seesStores() bool {
 // alerts to the active instance, which reaches the same verdict.
 func (v view) opensAlerts() bool {
 	isPassive := v.Active != "" && !v.Here
-	if isPassive && v.Departure() != nil { // this host has left the cluster, so its credentials may have been revoked
+	// A passive instance opens no alerts once its host has left the cluster. Its errors may only mean that its credentials were
+	// revoked.
+	if isPassive && v.Departure() != nil {
 		return false
 	}
 
@@ -181,7 +183,9 @@ func (v view) downProblem(r status.Cause, inOutage bool) problem {
 		p.Subject = notify.Data
 		p.reason = ""
 		p.delay = 0
-	case v.isLeaderless() || inOutage: // it is still the same outage when a recovery stops the last members
+	case v.isLeaderless() || inOutage:
+		// A recovery may stop the remaining members of a cluster that has no leader. inOutage keeps that from being reported as
+		// a new outage.
 		p.Kind = notify.Emergency
 		p.Subject = notify.Member
 	}
@@ -271,8 +275,8 @@ func (v view) downMembers() (all []problem) {
 		switch {
 		case causes[i].Kind != finding.MemberDown:
 			text = "etcd member " + f.Member + " does not answer: " + causes[i].Text
-		// Add the warning that one more failure would cost quorum. The verdict gives that warning only once, possibly
-		// for another member whose alert was already sent.
+		// Warn that one more failure would cost quorum. The cluster's verdict attaches this warning to only one member, and the
+		// alert for that member may have been sent already. So add the warning for this member too.
 		case isAtLimit:
 			text += ". " + finding.AtLimit
 		}
@@ -354,7 +358,8 @@ func (v view) recoveryText(a *alert) (text string, isKnown bool) {
 	return v.Name + " is no longer in danger" + a.problemSuffix(), seesMembers && !isUnread && !v.isDown()
 }
 
-// mayBeExcused reports whether the health job may have passed only because it ignores findings during planned work.
+// mayBeExcused reports whether a passed run of the health job may be misleading. During planned work, that job ignores findings
+// that the work could explain. The result is true if the cluster currently has such a finding.
 func (v view) mayBeExcused(name jobname.Name) bool {
 	return name == jobname.Health && v.Job(name) != nil && slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
 		return !v.Notice(f) && membership.MayBePlanned(f.Code)

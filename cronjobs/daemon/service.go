@@ -78,8 +78,8 @@ type Service struct {
 	started  time.Time
 	alerters sync.Map // the *alerter of each cluster, by cluster name
 
-	// reported is the set of events that wait for the alerters. It holds notices, and the recoveries of jobs that were already
-	// failing when the service started.
+	// reported is the set of events that the alerters have not processed yet. It holds two kinds of event: notices, and
+	// recovery events of jobs that were already failing when the service started.
 	reported sync.Map
 
 	// wake triggers an immediate update of the alerts.

@@ -58,7 +58,8 @@ func (w *configWatch) read() (*config.File, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	w.sums = make(map[string]contentSum) // changes from now on lead to a reload
+	// Reset the hashes before reading. A file that changes after it is read then triggers another reload.
+	w.sums = make(map[string]contentSum)
 	w.parsed = config.File{}
 	w.fitted = nil
 	f, err := config.Read(w.path, config.Options{LookupEnv: os.LookupEnv, ReadConfig: w.readAndHash, ReadFile: w.readAndHash, Run: w.run})

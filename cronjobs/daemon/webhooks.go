@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// report handles an event from package cronjobs, which does not know what other daemons have sent. A single run sends the
-// event unchanged. A daemon lets its alerters decide what to send.
+// report handles an event from package cronjobs. Another daemon may already have sent the same event, which package cronjobs
+// cannot know. A daemon therefore lets its alerters decide what to send. Under "daemon --once", the event is sent unchanged.
 func (s *Service) report(e notify.Event) {
 	isJobRecovery := e.Kind == notify.Recovery && e.Subject == ""
 	switch {
@@ -35,8 +35,8 @@ func (s *Service) report(e notify.Event) {
 	s.updateAlertsSoon()
 }
 
-// recordRecovery ends the recorded alert of a job that has succeeded in a single run. The daemon then sends no second
-// recovery.
+// recordRecovery marks a job's stored alert as ended, after the job has succeeded under "daemon --once". That run sends the
+// recovery event itself, and the mark keeps a running daemon from sending the event again.
 func (s *Service) recordRecovery(e notify.Event) {
 	record := s.alertRecord(e.Cluster)
 	if record == nil {
@@ -46,7 +46,8 @@ func (s *Service) recordRecovery(e notify.Event) {
 	ctx, cancel := context.WithTimeout(context.Background(), LastWords)
 	defer cancel()
 
-	all, _ := record.read(ctx) // if the read fails, the daemon ends the alert later
+	// If this read fails, the alert stays open for now, and a running daemon ends it later.
+	all, _ := record.read(ctx)
 	if a := s.alerter(record.cluster).findOpen(all, topicOf(e)); a != nil {
 		a.Event = e
 		a.Delivered = true
@@ -155,7 +156,8 @@ var errNoAlerting = fail.WithHint(errors.New("failures would not be reported to 
 
 // hasAlerting reports whether the configuration has a way to report a cluster's failures to a person.
 func hasAlerting(f *config.File, c config.Cluster) bool {
-	// Prometheus needs an address other than loopback, and the server requires a token or a client CA for such an address.
+	// Assume that Prometheus scrapes the daemon if a token or a client CA is configured. Prometheus needs a non-loopback
+	// address, and the server listens on such an address only with one of these two settings.
 	isScraped := f.Server.TokenFile != "" || f.Server.ClientCAFile != ""
 	return len(f.Webhooks) > 0 || isScraped || slices.ContainsFunc(c.Jobs, func(j config.Job) bool { return j.Ping != "" })
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// keptWitnesses limits the number of witnesses in an alert. The limit is needed because a pod may get a new name at each
-// start. The daemons of a cluster add fewer witnesses than this in one incident.
+// keptWitnesses limits how many witnesses (daemons that saw the problem) an alert records. Without a limit the list could keep
+// growing, because a pod may get a new name at each start. One incident produces fewer witnesses than this limit.
 const keptWitnesses = 16
 
-// witness identifies a daemon that has claimed an alert for its own cluster. A clone, or another cluster with the same
-// name, may share the alert record. The witnesses show which of these clusters an alert is about.
+// witness identifies a daemon that has seen an alert's problem in its own cluster. Several clusters can share one stored list
+// of alerts: a cluster and its clone, or two clusters with the same name. An alert's witnesses show which of these clusters the
+// alert is about.
 type witness struct {
 	Instance  string `json:"instance"`
 	Machine   string `json:"machine"`   // a hash of the host's machine IDs
@@ -26,8 +27,8 @@ type identity struct {
 	lineages map[string]bool // every lineage that the cluster has had since this process started
 }
 
-// lineageOf returns the lineage of a cluster's newest trusted backup. All daemons of the cluster agree on this value, even
-// while etcd is down or empty.
+// lineageOf returns the lineage of a cluster's newest trusted backup. A lineage identifies the cluster's history since its last
+// restore. All daemons of the cluster agree on this value, even while etcd is down or empty.
 //
 // Before the first backup, lineageOf returns the etcd cluster ID. It returns "" if neither value identifies the cluster.
 func lineageOf(c *status.Cluster) string {
@@ -37,7 +38,9 @@ func lineageOf(c *status.Cluster) string {
 		return latest.Lineage
 	}
 
-	if slices.ContainsFunc(c.Stores, hasNamesake) { // a clone has the same cluster ID as its original
+	// If a store has backups of another cluster with the same name, the cluster ID may be ambiguous: a cloned cluster has the
+	// same ID as its original.
+	if slices.ContainsFunc(c.Stores, hasNamesake) {
 		return ""
 	}
 	return c.ID
@@ -68,11 +71,11 @@ func (id *identity) owns(a *alert) bool {
 	return slices.ContainsFunc(a.Witnesses, isOurs) && !slices.ContainsFunc(a.Witnesses, isClone)
 }
 
-// inheritsAlert reports whether an alert is about an earlier cluster, which this cluster has replaced. That happens
-// after a recovery or on a replaced node, where the daemon does not own the old alert.
+// inheritsAlert reports whether an alert is about an earlier cluster, which the current cluster has replaced. After a recovery,
+// or on a replaced node, the daemon can find such an alert and does not recognize it as its own.
 //
-// At first, a restored copy of a running cluster also looks like a replacement. The daemons of the original cluster
-// therefore get time to confirm the alert.
+// The result can be wrong: a restored copy of a cluster that is still running also looks like a replacement at first. Before an
+// inherited alert is ended, the original cluster's daemons therefore get time to confirm it.
 func (v view) inheritsAlert(a *alert) bool {
 	latest := v.Latest(status.Failed)
 	if latest == nil || v.isDown() || !strings.HasPrefix(latest.Lineage, v.ID+"-") {
@@ -89,15 +92,16 @@ func (v view) inheritsAlert(a *alert) bool {
 	return isPast
 }
 
-// isAbout reports whether a witness of the alert has recorded the given lineage, or the cluster ID that the lineage starts
-// with.
+// isAbout reports whether the alert concerns the cluster with the given lineage. That is the case if a witness (a daemon that
+// saw the problem) has recorded either this lineage or the cluster ID that forms its prefix.
 func (a *alert) isAbout(lineage string) bool {
 	id, _, _ := strings.Cut(lineage, "-")
 	return slices.ContainsFunc(a.Witnesses, func(w witness) bool { return w.Lineage == lineage || w.Lineage == id })
 }
 
-// addWitness adds this daemon to the witnesses of an alert. The daemon's earlier entries stay, because other daemons may not have
-// seen the new lineage yet.
+// addWitness records in the alert that this daemon saw the problem, together with the cluster's current lineage. If the lineage
+// has changed, as after a restore, the daemon's entries with the old lineage stay. Other daemons may know only the old lineage
+// so far.
 func (id *identity) addWitness(a *alert) {
 	if id.Lineage == "" || slices.Contains(a.Witnesses, id.witness) {
 		return

@@ -13,18 +13,18 @@ import (
 // errOutdated ends a term that runs without the lock. It means that the last successful read of the attendance list is too old.
 var errOutdated = errors.New("this daemon cannot be sure that it should stay active, because its list of running daemons is out of date")
 
-// precedence is this instance's right to be active while an etcd alarm blocks the election lock. The right comes from
-// the attendance list (the list of running instances); see [Acts].
+// precedence is this instance's permission to be active while an etcd alarm blocks the election lock. [Acts] grants the
+// permission, based on the attendance list (the list of running instances).
 //
-// Like a lock, a precedence is valid for one lease duration. If this instance has an entry on the list, the entry must be
-// valid too, because the other instances rely on it.
+// Like a lock, the permission is valid for one lease duration. If this instance has an entry on the attendance list, the
+// permission also ends when that entry expires, because the other instances rely on the entry.
 type precedence struct {
 	now   func() time.Time
 	lease time.Duration
 	entry Lock // this instance's entry on the attendance list, or nil if the list is empty
 
 	mu   sync.Mutex
-	seen time.Time // when the list last selected this instance
+	seen time.Time // when [Acts] last confirmed that this instance may be active
 }
 
 // Held implements [termLease]. It also checks the wall clock, since the monotonic clock stops while a host sleeps.
@@ -114,7 +114,8 @@ func (e *Elector) serveUnlocked(ctx context.Context, p *precedence, lead func(co
 			e.unlockedTermsEnd = e.o.Now()
 		}
 		e.serve(ctx, lock, lead)
-	case lock != nil: // the term ended before the lock was taken
+	case lock != nil:
+		// The lock was obtained, but the term had already ended for another reason. Give the lock back.
 		e.release(ctx, lock)
 	case errors.Is(why, errReturned):
 		_ = timer.Sleep(ctx, e.o.RetryPeriod)
@@ -142,7 +143,8 @@ func (e *Elector) watchPrecedence(ctx context.Context, p *precedence) (Lock, err
 			return nil, taken
 		}
 		if !errors.Is(err, ErrAlarmed) {
-			continue // the previous confirmation stays valid until the renew deadline
+			// Try again later. The last successful check lets this instance stay active until the renew deadline.
+			continue
 		}
 
 		a, err := e.o.Registry.Attending(ctx)

@@ -18,10 +18,12 @@ type listEntry struct {
 	since time.Time
 }
 
-// entry returns this instance's entry on the attendance list, or nil if the entry cannot be relied on.
+// entry returns this instance's entry on the attendance list (the list of running instances), or nil if the entry cannot be
+// relied on.
 //
-// The entry must be at least one lease duration old. By then, any instance that acts without an entry has either read the
-// list again or stopped. The entry's lease must also have some time left, or a term that relies on it would end immediately.
+// The entry must be at least one lease duration old. Another instance may have become active while the list was still empty.
+// After a lease duration, that instance has either seen the entry or stopped. The entry's lease must also have some time left,
+// or this instance would have to stop as soon as it became active.
 func (e *Elector) entry() Lock {
 	a := &e.listEntry
 	a.mu.Lock()
@@ -61,7 +63,8 @@ func (e *Elector) attend(ctx context.Context) {
 			refused = e.o.Now()
 		}
 
-		// Allow two lease durations for an old entry to expire, because a new etcd leader restarts every lease.
+		// The entry that has this instance's name may be left over from an earlier process. Give that entry two lease durations
+		// to expire before reporting a conflict, because etcd restarts all leases when it elects a new leader.
 		if !refused.IsZero() && e.o.Now().Sub(refused) > 2*e.o.LeaseDuration {
 			e.nameConflict.set(fail.WithHint(fmt.Errorf("another instance has the name %s", e.o.Self),
 				"give each instance its own name with --instance"))
@@ -79,15 +82,17 @@ func (e *Elector) attend(ctx context.Context) {
 			}
 		}
 
-		// Let the work in progress end before other instances see that the entry is gone.
+		// Stop relying on the list entry first, and remove the entry only after a pause. Any work that relied on the entry can
+		// then end before other instances see that the entry is gone.
 		e.listEntry.set(nil, time.Time{})
 		_ = timer.Sleep(ctx, e.stopMargin())
 		e.release(ctx, lock)
 	}
 }
 
-// shouldLeaveList reports whether this instance should leave the attendance list. An instance that cannot do its work leaves if it
-// is cut off or if other instances are listed. During an etcd alarm it stays, because the list cannot be changed then.
+// shouldLeaveList reports whether this instance should remove itself from the attendance list (the list of running instances).
+// An instance that is unfit for its work leaves if other instances are listed, or if it can do no work at all. During an etcd
+// alarm, every instance stays, because the list cannot be changed then.
 func (e *Elector) shouldLeaveList(ctx context.Context) bool {
 	if e.o.Fit() {
 		return false

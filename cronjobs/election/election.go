@@ -1,20 +1,22 @@
-// Package election decides which of several daemon instances is active for a cluster.
+// Package election decides which of several daemon instances is active for a cluster. The period in which an instance is active
+// is called a term.
 //
-// At most one instance holds the lock. That instance uses the monotonic clock to know how long the lock stays valid. If it
-// cannot renew the lock within the renew deadline, it ends its term and uses the rest of the lease to stop its work. Work that
-// takes longer can do nothing irrevocable, because [Term.MayAct] returns an error once the term has ended. The lock is
-// released only after the work has stopped. It expires earlier if it cannot be renewed.
+// At most one instance holds the election lock, which has a lease. That instance uses the monotonic clock to know how long the
+// lock stays valid. If it cannot renew the lock within the renew deadline, it ends its term and uses the rest of the lease to
+// stop its work. Work that stops too slowly can do nothing irrevocable, because [Term.MayAct] returns an error once the term
+// has ended. The instance releases the lock only after the work has stopped, although a lock that cannot be renewed expires
+// earlier.
 //
-// Each cluster has its own election and its own attendance list, which names the running instances. To spread a fleet over the
-// instances, each cluster prefers one of the listed instances (rendezvous hashing of the names). An active instance hands over
-// to the preferred instance when it is idle. An instance that cannot do its work leaves the list, and hands over to any other
+// Each cluster has its own election and its own attendance list, which names the running instances. To spread the clusters over
+// the instances, each cluster has a preferred instance, chosen from the list by rendezvous hashing. An idle active instance
+// hands over to the preferred instance. An instance that cannot do its work leaves the list, and hands over to any other
 // instance.
 //
-// While an etcd alarm blocks the lock, one instance acts without the lock; see [Acts]. That instance notices within a retry
-// period when the lock is held again. If it cannot read the lock, it stops as if its lease had ended. A new holder of the lock
-// therefore waits until a lease duration has passed since it first saw the lock taken. The holder waits again after each
-// start, and after each alarm that it has seen. It does not wait for an alarm that began and ended between two of its
-// requests.
+// An etcd alarm makes it impossible to take the lock. During an alarm, one instance is therefore active without the lock; see
+// [Acts]. That instance stops within a retry period after another instance takes the lock. If it cannot read the lock, it stops
+// within a lease duration. To avoid an overlap, a new lock holder starts work no earlier than one lease duration after it first
+// saw that the lock was taken. This wait applies after each start of the process, and after each alarm that the process has
+// seen. An alarm that began and ended between two of its requests causes no wait.
 package election
 
 import (
@@ -42,11 +44,12 @@ type Registry interface {
 	// lock is free but an etcd alarm blocks it. The lock outlives ctx.
 	Lead(ctx context.Context) (Lock, error)
 
-	// Attend adds this instance to the attendance list for as long as the returned lock is renewed. The lock outlives ctx. Attend
-	// returns a [*TakenError] if the list already has an entry with the same name.
+	// Attend adds an entry for this instance to the attendance list (the list of running instances). The entry stays for as
+	// long as the returned lock is renewed, even after ctx ends. Attend returns a [*TakenError] if the list already has an
+	// entry with the same name.
 	//
-	// The entry names the etcd member on this host. The lock is lost when that member is replaced, unless an alarm blocks a new
-	// entry.
+	// The entry names the etcd member on this host. When that member is replaced, the entry is outdated and the lock is lost.
+	// During an etcd alarm the lock is kept, because no new entry could be written.
 	Attend(ctx context.Context) (Lock, error)
 
 	// Attending returns the current attendance list, read from a quorum.

@@ -14,8 +14,10 @@ import (
 
 // Elector takes part in the election of one cluster.
 type Elector struct {
-	o            Options
-	lockFailure  lastingError // errors in taking the lock; joining the attendance list mostly fails for the same reasons
+	o Options
+	// lockFailure tracks errors in taking the lock. Errors in joining the list of running instances are not tracked separately,
+	// because they usually have the same cause.
+	lockFailure  lastingError
 	nameConflict lastingError // set while another instance has the same name
 	listEntry    listEntry
 
@@ -79,17 +81,17 @@ func (e *Elector) Trouble() (since time.Time, err error) {
 
 // Term is a period in which an instance is active.
 type Term struct {
-	// Unlocked is true if the term has no lock because of an etcd alarm. Such a term only takes backups.
+	// Unlocked is true if the instance is active without the election lock, because an etcd alarm blocks the lock. During such
+	// a term, the instance only takes backups.
 	Unlocked bool
 
-	// MayAct returns an error unless this instance remains active for at least the lease duration minus
-	// the renew deadline. Call it before each step that cannot be undone; the step must not take longer
-	// than that. After the end of the term's context, MayAct always returns an error. It may be called
-	// concurrently, also after lead has returned.
+	// MayAct returns nil if this instance is sure to stay active for at least LeaseDuration minus RenewDeadline. Call it before
+	// each step that cannot be undone, and finish the step within that time. Once the term's context has ended, MayAct always
+	// returns an error. It may be called concurrently, even after the callback of [Elector.Run] has returned.
 	//
-	// One step may take longer: a store may still complete a manifest some seconds after it was sent, and
-	// the manifest is not removed then (storage.Lasting). The next active instance may not see that
-	// backup yet, and take another one for the same slot. Both backups are complete.
+	// One step may exceed that time: the upload of a backup's manifest. A store may complete the upload some seconds after it
+	// was sent, and the manifest is then not removed (see storage.Lasting). The next active instance may not see that backup
+	// yet, and may take a second backup for the same scheduled time. Both backups are complete.
 	MayAct func() error
 }
 
@@ -152,8 +154,9 @@ func (e *Elector) handleLockResult(ctx context.Context, lock Lock, err error, le
 	case isTaken:
 		e.lockFailure.resolve()
 		e.deferTo("")
-		// Any instance that acted without the lock must stop within a lease duration from now. The new lock holder
-		// waits for that time, and this instance notes the same deadline.
+		// Another instance now holds the lock, so any instance that was active without the lock must stop within a lease
+		// duration. The holder waits that long before it starts work. Record the same deadline here, in case this instance
+		// takes the lock next.
 		e.noteLockTaken()
 		e.holder = taken.Who
 		e.seen = e.o.Now()
@@ -181,12 +184,13 @@ func (e *Elector) backOff(ctx context.Context, err error) {
 	}
 }
 
-// waitForPreferred waits half a retry period if the cluster prefers another instance, so that the preferred instance gets the lock
-// first. A whole retry period would delay the takeover too long if the preferred instance is dead.
+// waitForPreferred delays this instance's attempt to take a free lock, so that the instance that [Prefer] selects gets the lock
+// first. The delay is half a retry period. A whole period would delay the takeover too long if the preferred instance is dead.
 //
-// The last holder of the lock is never preferred. It is dead or has released the lock, but may still be on the list.
+// The last holder of the lock is excluded from the selection. It has died or released the lock, but may still be listed as
+// running.
 //
-// An instance that cannot do its work waits until all other instances have had their turn.
+// An instance that cannot do its work waits longer, so that all other instances can try first.
 func (e *Elector) waitForPreferred(ctx context.Context) {
 	a, err := e.attendance(ctx)
 	names := a.names(e.o.Self, e.holder)
@@ -199,8 +203,9 @@ func (e *Elector) waitForPreferred(ctx context.Context) {
 	}
 }
 
-// attendance reads the attendance list. During an etcd alarm, another instance may act without the lock, so an alarm in
-// the result also makes this instance's next term wait until the other instance has stopped.
+// attendance reads the attendance list (the list of running instances). If the result shows an etcd alarm, another instance may
+// be active without the lock. attendance then resets e.unlockedTermsEnd, so that this instance waits for the other one to stop
+// before it next becomes active.
 func (e *Elector) attendance(ctx context.Context) (Attendance, error) {
 	a, err := e.o.Registry.Attending(ctx)
 	if err == nil && a.Alarmed {

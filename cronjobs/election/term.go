@@ -36,17 +36,18 @@ func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Contex
 	}
 }
 
-// waitForUnlockedTerms waits until no other instance can still be active without the lock. Such an instance checks the lock in each retry
-// period, and stops after a lease duration if the checks fail.
+// waitForUnlockedTerms waits until no other instance can still be active without the lock. Such an instance checks the lock in
+// each retry period, and stops after a lease duration if the checks fail.
 //
-// The wait is necessary even if etcd has no alarm now, because an alarm may have just ended. etcd's history cannot rule
-// that out: it has revisions but no times.
+// The wait is necessary even if etcd has no alarm now, because an alarm may have just ended. etcd cannot tell how recently that
+// happened, because its history has revisions but no timestamps.
 func (e *Elector) waitForUnlockedTerms(ctx context.Context) error {
 	e.noteLockTaken()
 	return timer.Sleep(ctx, e.unlockedTermsEnd.Sub(e.o.Now()))
 }
 
-// noteLockTaken records that the lock is taken. From now on, no instance starts to act without a lock.
+// noteLockTaken is called when some instance is seen to hold the election lock. From then on, no instance can become active
+// without the lock. noteLockTaken records when any instance that already is active without it must have stopped.
 func (e *Elector) noteLockTaken() {
 	if e.unlockedTermsEnd.IsZero() {
 		e.unlockedTermsEnd = e.o.Now().Add(e.o.LeaseDuration)
@@ -82,7 +83,8 @@ func (e *Elector) term(
 	})
 
 	mayAct := func() error {
-		if ctx.Err() != nil { // the lock may still be valid until lead has returned
+		// Check ctx as well as the lease. After the term has ended, the lock can stay valid until the lead callback returns.
+		if ctx.Err() != nil {
 			return fmt.Errorf("this instance is no longer active: %w", context.Cause(ctx))
 		}
 		return lease.Held(e.stopMargin())
@@ -120,11 +122,11 @@ func (e *Elector) watchLease(ctx context.Context, lease termLease) error {
 	}
 }
 
-// waitForHandover blocks until this instance should hand over. That is the case if the cluster prefers another listed instance, or if
-// this instance cannot do its work and others are listed.
+// waitForHandover blocks until this instance should hand the cluster over to another running instance. That is the case if
+// [Prefer] selects another instance, or if this instance cannot do its work and another instance is running.
 //
-// The preferred instance must be seen twice, a lease duration apart, so that a short-lived instance causes no handover.
-// waitForHandover also waits until the handover interrupts no work and no alarm blocks the lock.
+// Prefer must select the same instance twice, a lease duration apart, so that a short-lived instance causes no handover.
+// waitForHandover also waits until this instance is idle and no etcd alarm blocks the election lock.
 func (e *Elector) waitForHandover(ctx context.Context) error {
 	before := e.o.Self
 	for {

@@ -20,8 +20,8 @@ import (
 // no URLs if the stores have no backup, and an error if no store can be read.
 type FromBackup func(context.Context) (clusterID string, urls []string, _ error)
 
-// fallback is the last source of members for a single run. Unlike a daemon, a single run has not seen any members before, and
-// usually finds no saved member list.
+// fallback is the last resort for finding members in a process that runs one job and exits. Unlike a daemon, such a process has
+// not seen any members before, and usually finds no saved member list.
 type fallback struct {
 	fromBackup FromBackup
 
@@ -45,7 +45,8 @@ func (f *Finder) UseFallback(fromBackup FromBackup) {
 	}
 }
 
-// fromFallback returns the responding members from the data directory or the newest backup, and logs the result.
+// fromFallback looks up member URLs in the local data directory or the newest backup. It returns the URLs that respond, and
+// logs the result.
 func (f *Finder) fromFallback(ctx context.Context, etcd etcdclient.Config) record {
 	found, err := f.searchFallback(ctx, etcd)
 
@@ -86,8 +87,8 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	return record{}, errors.Join(storeErr, f.diagnoseAll(ctx, etcd, all))
 }
 
-// othersWithTLS keeps only the record's HTTPS URLs that are not already endpoints of the connection. With HTTPS, a server has
-// to show a certificate.
+// othersWithTLS returns r with only the HTTPS URLs that are not in etcd.Endpoints. Other URLs are dropped, because their
+// servers need not prove their identity with a certificate.
 func othersWithTLS(r record, etcd etcdclient.Config) record {
 	r.URLs = slices.DeleteFunc(slices.Clone(r.URLs), func(url string) bool {
 		return host.IsNotHTTPS(url) || slices.Contains(etcd.Endpoints, url)
@@ -123,7 +124,8 @@ func (f *Finder) readDataDir(ctx context.Context) record {
 	dir := cmp.Or(f.cluster.DataDir, etcdflags.OfHost("/").DataDir(), datadir.Default)
 	stored := host.MembersIn(ctx, f.log, dir, f.cluster.Local)
 
-	// The host may run a second etcd with the same CA, such as one for events.
+	// Compare the ports to make sure that the data directory belongs to the configured member. The host may run a second etcd
+	// with the same CA, for example for Kubernetes events.
 	isOfLocal := slices.ContainsFunc(stored.OwnURLs, func(own string) bool { return port(own) == port(f.cluster.Local) })
 	if !isOfLocal {
 		return record{}

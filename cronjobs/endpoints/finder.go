@@ -1,10 +1,11 @@
 // Package endpoints finds the members of a configured cluster from this host, for the daemon and for the commands.
 //
-// The configured endpoints come first. If none of them answers, the finder tries the members that the daemon has seen, and
-// then the endpoints that other programs on this host use.
+// The configured endpoints come first. If none of them answers, the finder tries the members that the daemon has seen, and then
+// the endpoints that other programs on this host use.
 //
-// A daemon never takes members from a store: a cloned host would find the members of its original there, and follow them
-// permanently. A single run, such as a CronJob, has more sources: see [Finder.UseFallback].
+// A daemon never takes member addresses from a backup. On a cloned host, the backup would list the original cluster's members,
+// and the daemon would use them permanently. A process that runs one job and exits, such as a CronJob, has more ways to find
+// members: see [Finder.UseFallback].
 //
 // The package is not meant for other programs: see docs/testing.md.
 package endpoints
@@ -107,7 +108,8 @@ func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) re
 	answers := make(chan record, len(r.URLs))
 	for _, url := range r.URLs {
 		go func() {
-			id, _ := f.clusterAt(ctx, etcd, url) // the caller reports the error of the configured endpoints
+			// Ignore the error. If no member is found, the caller reports why the configured endpoints failed.
+			id, _ := f.clusterAt(ctx, etcd, url)
 			answers <- record{ClusterID: id, URLs: []string{url}}
 		}()
 	}

@@ -26,11 +26,11 @@ type node struct {
 	advertised []string
 }
 
-// Fit adapts a configuration to this host, because all nodes share the same file. It fills in the host's client
-// certificate and etcd member, and makes no connection.
+// Fit fills in the settings that differ between hosts: this host's client certificate and its etcd member. The configuration
+// file cannot hold them, because all nodes share that file. Fit makes no connection.
 //
-// isOfService is true if the file is installed as [ServiceConfig]. Any other file may be a copy from another cluster that uses
-// the same paths.
+// isOfService is true if the file is installed as [ServiceConfig]. Only then is the file known to describe this host's cluster.
+// Any other file may have been copied from another cluster that uses the same paths.
 func Fit(f *config.File, isOfService bool) {
 	setup := etcdflags.OfHost("/")
 	n := node{
@@ -57,7 +57,8 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 		c.Key = n.client.Key
 	}
 
-	// Matching endpoints are not required for a declared cluster, because a recovery on new hosts changes every address.
+	// If the configuration declares this cluster as the host's own, the same CA is enough and the endpoints may differ. A
+	// recovery onto new hosts changes every address.
 	c.OfHost = n.uses(c.Endpoints) || isDeclared && hasSameCA
 
 	isExternal := !n.runsEtcd && !slices.ContainsFunc(n.client.Endpoints, host.IsLocal)
@@ -66,7 +67,9 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 	case isExternal && allOnLoopback(c.Endpoints):
 		c.Endpoints = n.client.Endpoints
 		c.Local = ""
-	case c.Local == "" && c.User == "": // a password cannot be checked without quorum
+	case c.Local == "" && c.User == "":
+		// Fill in the local member only if etcd needs no login. The local member is used when quorum is lost, and etcd cannot
+		// check a password without quorum.
 		c.Local = n.member()
 	}
 
@@ -90,7 +93,8 @@ func (n node) member() string {
 	if i := slices.IndexFunc(n.client.Endpoints, host.IsLocal); i >= 0 && !mayBeBalancer {
 		return n.client.Endpoints[i]
 	}
-	return firstCommon(n.advertised, n.client.Endpoints) // the endpoint may use a host name, which IsLocal does not resolve
+	// IsLocal does not resolve host names, so also look for an endpoint that is among the local member's advertised URLs.
+	return firstCommon(n.advertised, n.client.Endpoints)
 }
 
 // hostEndpoints returns the endpoints that programs on this host currently use for a cluster.
@@ -102,7 +106,9 @@ func hostEndpoints(c *config.Cluster) []string {
 	local, _ := host.OwnConnection()
 	isOwnAddress := func(url string) bool { return host.IsLocal(url) && !etcdclient.OnLoopback(url) }
 	if allOnLoopback(c.Endpoints) && !slices.ContainsFunc(local.Endpoints, isOwnAddress) {
-		return nil // the disk may be a clone, whose endpoints lead to the original cluster
+		// None of the endpoints in the host's files is this host's own address. The disk may have been cloned from another
+		// host, and the endpoints would then lead to the original host's cluster.
+		return nil
 	}
 	return local.Endpoints
 }

@@ -33,8 +33,8 @@ type record struct {
 	ClusterID uint64   `json:"clusterID,string"`
 	URLs      []string `json:"clientURLs"`
 
-	// SeenFrom is the source address from which this host reached the members. It exposes a cloned disk: a clone that can reach
-	// the same members has a different address.
+	// SeenFrom is the source address from which this host reached the members. It is used to detect that the record was copied
+	// to another host with a cloned disk: a clone that can reach the same members must have a different address.
 	SeenFrom string `json:"seenFrom"`
 }
 
@@ -113,7 +113,9 @@ func (f *Finder) knownMembers(etcd etcdclient.Config) record {
 
 	r, ownedByUser := readRecord(f.path())
 	addresses, err := host.Addresses()
-	if err != nil { // the sandbox of the service forbids netlink
+	// Listing the host's addresses needs netlink, which the systemd sandbox of the etcdha service forbids. Use the source
+	// address of the route to the members instead.
+	if err != nil {
 		addresses = []string{sourceAddress(r.URLs)}
 	}
 	if r.ClusterID == 0 || !slices.Contains(addresses, r.SeenFrom) {

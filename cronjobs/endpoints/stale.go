@@ -22,7 +22,7 @@ func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membershi
 		suspects = slices.DeleteFunc(suspects, func(url string) bool { return url == m.Endpoint || slices.Contains(m.ClientURLs, url) })
 	}
 
-	// Clear each remaining endpoint at which a server answers.
+	// An endpoint at which a server answers is not stale. Probe the remaining suspects, and set those that answer to "".
 	var probing fail.Group
 	for i, url := range suspects {
 		probing.Go(func() {

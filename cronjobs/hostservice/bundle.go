@@ -124,8 +124,9 @@ const JoinCommand = "etcdha init --hosts HOST"
 
 const reverseJoinHint = "if the remote host has the correct files, copy them to this host: on the remote host, run " + JoinCommand
 
-// checkRecipients returns an error if the bundle would bring back a retired recipient, or drop a current recipient. A
-// recipient may be dropped only if the bundle lists it as retired, or if it is one of this host's node keys.
+// checkRecipients checks how a configuration from another host would change the recipients (the public keys that backups are
+// encrypted to). It returns an error if a retired key would come back, or if a current key would be dropped. Dropping a key is
+// allowed only if the other host lists it as retired, or if it is a node key, whose private half is stored on this host.
 func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 	sent := in.Clusters[old.Name].Recipients
 

@@ -309,7 +309,8 @@ func (s *Installer) giveToService(userName, dir string) error {
 	entries, err := os.ReadDir(dir)
 	hasFiles := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !clutter.Is(e.Name()) })
 	switch {
-	case errors.Is(err, fs.ErrPermission): // a network share with root squashing
+	case errors.Is(err, fs.ErrPermission):
+		// Even root can be denied access on a network share that maps root to another user. Leave the owner unchanged.
 		return nil
 	case err != nil:
 		return err

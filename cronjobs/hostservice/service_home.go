@@ -10,8 +10,9 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// showHomes is appended to the drop-in when the service needs a file in a home directory. A bind mount of only that
-// file would not show a replaced file, such as a renewed key.
+// showHomes is appended to the service's systemd drop-in when the service needs a file in a home directory. It makes all home
+// directories readable. A bind mount of the single file is not enough: after the file is replaced, as when a key is renewed,
+// the mount would still show the old file.
 const showHomes = "\n[Service]\n# The service needs a file from a home directory.\nProtectHome=read-only\n"
 
 // showHomeFiles lets the service read the home directories if it needs a file there.

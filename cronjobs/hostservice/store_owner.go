@@ -118,8 +118,9 @@ func (t takeover) plan() (names []string, err error) {
 	return names, nil
 }
 
-// check returns an error unless the file or directory appears to have been written by etcdha running as root.
-// Otherwise, the store's new owner could replace files of other programs that root relies on.
+// check returns an error unless the file or directory appears to have been written by etcdha running as root. The store is
+// about to be given to the service's user. If it contained files of other programs, that user could replace files that root
+// relies on.
 func (t takeover) check(name string, info fs.FileInfo) error {
 	var problem string
 	switch {

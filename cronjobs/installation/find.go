@@ -20,7 +20,8 @@ type Found struct {
 	// From is the backup that contains the installation, or nil if no backup contains an installation.
 	From *snapshot.Backup
 
-	// Missing lists the fingerprints of the newest backup's recipients that the installation does not include.
+	// Missing lists the fingerprints of public keys that the newest backup is encrypted to, but that the saved configuration
+	// does not name.
 	Missing []string
 }
 
@@ -47,8 +48,9 @@ func Find(backups []*snapshot.Backup, identities *seal.Identities) (Found, error
 	return Found{}, nil
 }
 
-// missingRecipients returns the fingerprints of the newest backup's recipients that the installation lacks. It returns
-// [ErrOutdated] if the installation has a recipient that the newest backup lacks.
+// missingRecipients compares the recipients (public keys) in the saved configuration with newest, the fingerprints of the keys
+// that the newest backup is encrypted to. It returns the fingerprints that only the backup has. If the configuration has a key
+// that the backup lacks, it returns [ErrOutdated].
 func (in *Installation) missingRecipients(newest []string) (missing []string, _ error) {
 	var own seal.Recipients
 	for _, recipient := range in.Recipients() {

@@ -56,7 +56,8 @@ func (in *Installation) Fit(h Host) (omitted []string, _ error) {
 		if content, ok := in.Secrets[name]; ok {
 			return content, nil
 		}
-		return textfile.Read(name) // a certificate file for the host's store, which is still on disk
+		// Any other name is a certificate file of the host's store. Read that file from disk.
+		return textfile.Read(name)
 	})
 }
 
@@ -110,7 +111,9 @@ func (in *Installation) fitStore(host *Installation, isGiven func(url string) bo
 		keepLike(names[0])
 		set(stores, names[0].Value, given)
 	default:
-		set(given, "keep", in.widestKeep(names)) // the new store may be a copy of any saved store
+		// The new store may be a copy of any of the saved stores, so give it retention rules that keep whatever any of them
+		// keeps.
+		set(given, "keep", in.widestKeep(names))
 
 		name := "new"
 		for get(stores, name) != nil {
@@ -134,7 +137,8 @@ func addParams(url *yaml.Node, oldURL string) {
 	}
 }
 
-// omitPrograms removes the settings that a forged installation could use to run a program.
+// omitPrograms removes the settings that can make the daemon run a program. An attacker could put such settings into a forged
+// copy of the saved configuration.
 func (in *Installation) omitPrograms() (omitted []string) {
 	for _, at := range []struct{ section, key string }{{"rehearsal", "etcd"}, {"audit", "kubeconfigFile"}} {
 		section := get(in.cluster(), at.section)
@@ -148,8 +152,9 @@ func (in *Installation) omitPrograms() (omitted []string) {
 
 const needsSignature = ", which is restored only with --verify-key: add it to the configuration by hand"
 
-// omitDirectories removes the directory stores that are not in the host's configuration. init makes the service user
-// the owner of each directory store, so an unsigned installation must not choose the directories.
+// omitDirectories removes the directory stores that the saved configuration names but the host's configuration does not. It is
+// needed if the saved configuration is unsigned, and so could be forged. "etcdha init" makes the service user the owner of each
+// directory store, so a forger could otherwise choose which directories change their owner.
 func (in *Installation) omitDirectories(host *Installation) (omitted []string) {
 	cluster := in.cluster()
 	stores := get(in.root(), "stores")

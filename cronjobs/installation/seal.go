@@ -63,8 +63,9 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 	return snapshot.SealInstallation(ctx, in.Secrets, to)
 }
 
-// markedRecipient returns the recipient that is followed by recoveryMark in content. It returns "" unless exactly one
-// recipient is marked, because a user may have copied the marked line to add the key of a second site.
+// markedRecipient finds the recovery key in an older configuration: it returns the public key that is followed by the
+// recoveryMark comment in content. It returns "" unless exactly one key has that comment. Several keys can have it if a user
+// copied the line to add another site's key.
 func markedRecipient(content string, c config.Cluster) string {
 	var marked []string
 	for _, recipient := range c.Encryption.Recipients {

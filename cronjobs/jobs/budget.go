@@ -46,10 +46,11 @@ func (e *examination) isDoubtful(ctx context.Context, b *snapshot.Backup) bool {
 	return isListed && !l.HasObjectsOf(b.Manifest) || e.isDamaged(ctx, b, cronjobs.Run{})
 }
 
-// splitByKeep splits the waiting backups in two. The retention rules keep the first group. The second group has
-// expired, remains only because of object locks, and is about to be pruned.
+// splitByKeep splits the backups that await verification into those that the retention rules keep, and those that have expired.
+// An expired backup still exists only because of an object lock, and will soon be pruned.
 //
-// The caller verifies expired backups last. They are often the least recently read, and would otherwise use up every budget.
+// The caller verifies expired backups last. They are often the least recently read backups, so they would otherwise use up the
+// number of backups that each run may read.
 func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, expired []*snapshot.Backup) {
 	if !e.store.hasLocks {
 		return waiting, nil
@@ -84,8 +85,9 @@ func (w *Worker) newestOf(backups []*snapshot.Backup) *snapshot.Backup {
 	return nil
 }
 
-// lastRead returns when a backup was last read, including the read-back when it was saved. If new backups were treated
-// as unread, they would use up every budget, and old backups would never be verified.
+// lastRead returns when a backup was last read. The read that checks a backup right after it is saved counts too. Otherwise,
+// new backups would look unread and always be verified first. Each run verifies a limited number of backups, so old backups
+// would never get a turn.
 func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 	if e.examined[b].IsZero() && !e.isFuture(b.Finished) {
 		return b.Finished
@@ -93,10 +95,12 @@ func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 	return e.examined[b]
 }
 
-// replayBases returns the backups on which the change log is replayed. It is used when a verification budget is set.
+// replayBases returns the backups on top of which the change log is replayed for verification. It is used when the number of
+// backups to verify is limited.
 //
-// It considers only the lineages of the chosen backups. From each lineage, it takes the backups that keep.moments
-// requires, and at least the newest two. It skips older backups, of which object locks can keep many.
+// It considers only the lineages of the chosen backups. From each lineage, it takes at least the two newest backups, and all
+// backups that are needed to restore to any time within the keep.moments period. It skips older backups, because object locks
+// can keep a large number of them.
 func (e *examination) replayBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
 	needsOlder := make(map[string]bool) // by lineage: whether an older backup is still needed
 	for _, b := range chosen {

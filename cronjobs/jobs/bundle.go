@@ -11,14 +11,15 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// alwaysRead is how many of the newest backups are never read from a bundle. A restore uses the newest backup, and falls back to
-// the second newest.
+// alwaysRead is the number of newest backups whose metadata is always read from the original files, never from the bundle (the
+// metadata cache). It is 2 because a restore uses the newest backup, and falls back to the second newest.
 const alwaysRead = 2
 
 // bundleWait limits the time to write a bundle. The first bundle of a store needs one request per metadata file.
 const bundleWait = 5 * time.Minute
 
-// useBundle makes the store serve metadata files from a bundle where possible. Call it before listing the backups.
+// useBundle makes the store serve metadata files from a bundle (one object that caches all of them) where possible. Call it
+// before listing the backups.
 func (v *openedStore) useBundle() *bundle.Store {
 	b := bundle.Wrap(v.Store, v.Cluster)
 	v.Store = b
@@ -45,7 +46,8 @@ func (w *Worker) loadBundle(ctx context.Context, b *bundle.Store, listed []snaps
 	}
 }
 
-// renewBundles updates the bundle in each store after a job has added or removed metadata files. A failure is only logged.
+// renewBundles updates the bundle (the cache of backup metadata) in each store after a job has added or removed metadata files.
+// A failure is only logged.
 func (w *Worker) renewBundles(ctx context.Context) {
 	ctx, cancel := w.shareTime(ctx, 2)
 	defer cancel()
@@ -100,7 +102,8 @@ func (w *Worker) renewBundle(ctx context.Context, s *configuredStore) error {
 // removeBundles deletes old bundles. If this job's credentials do not allow deletion, the prune job deletes them later.
 func (w *Worker) removeBundles(ctx context.Context, store storage.Store, bundles []storage.Object) {
 	for _, o := range bundles {
-		if err := storage.DeleteAll(ctx, store, []string{o.Key}); err != nil { // unlike Delete, DeleteAll does not wait for a lock to expire
+		// Use DeleteAll even for one key, because Delete would wait for an object lock to expire.
+		if err := storage.DeleteAll(ctx, store, []string{o.Key}); err != nil {
 			w.Log.Debug("cannot remove an old metadata cache from the store", "error", err)
 			return
 		}

@@ -77,8 +77,8 @@ func (v *cache) contents() (status.Store, []*cachedBackup) {
 	return store, slices.DeleteFunc(all, func(k *cachedBackup) bool { return k.ID == "" || own.IsOther(k.lineage) })
 }
 
-// refresh updates the cache of a store, and returns at the latest when ctx ends. A hung refresh, as on a dead mount,
-// keeps the cache's token, so hung refreshes do not pile up.
+// refresh updates the cache of a store, and returns at the latest when ctx ends. A refresh that hangs, for example on a dead
+// mount, keeps the cache locked. No further refresh can start then, so hung goroutines do not pile up.
 func (w *Worker) refresh(ctx context.Context, s *configuredStore) error {
 	return w.refreshIf(ctx, s, func() bool { return true })
 }
@@ -133,7 +133,9 @@ func (w *Worker) readChanged(
 ) ([]*cachedBackup, error) {
 	found := make([]*cachedBackup, len(listed))
 	var changed []int
-	unreadable := 0 // number of backups whose last read failed; a bundle does not speed them up
+	// unreadable counts the backups whose last read failed. Loading the metadata cache (the bundle) would not make reading
+	// these backups faster.
+	unreadable := 0
 	for i, l := range listed {
 		found[i] = before[l.Lineage+"/"+l.ID]
 		if found[i].needsRead(l) {
@@ -157,7 +159,8 @@ func (w *Worker) readChanged(
 		group.Go(func() error {
 			read := func() *cachedBackup { return w.readBackup(ctx, v, l, old) }
 			k, err := readSmall(ctx, w, read)
-			if isBundled && err == nil && k.err != nil { // confirm the damage with the original files
+			// The damage may be only in the cached copy of the metadata, so read the original files again.
+			if isBundled && err == nil && k.err != nil {
 				b.Drop(l.ID)
 				k, err = readSmall(ctx, w, read)
 			}

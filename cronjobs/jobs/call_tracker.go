@@ -169,7 +169,8 @@ const hangGrace = longestCleanup + 2*time.Second
 
 // Tidying is how long a job may take to return after its context has ended. The daemon's shutdown can take equally long.
 //
-// The time lets a job detect and report that its last call to a store hangs. The members of a rehearsal are killed immediately.
+// A job needs this time to detect and report that its last call to a store hangs. The temporary etcd members of a rehearsal
+// need no extra time, because they are killed immediately.
 const Tidying = hangGrace + 3*time.Second
 
 // catchPanic calls do and returns a panic as its error.

@@ -43,8 +43,8 @@ type storeCapture struct {
 	run   cronjobs.CaptureRun
 }
 
-// usableEndpoints returns the endpoints for a capture. These are the configured endpoints, unless only other known
-// members have a leader; see [withFallback].
+// usableEndpoints returns the endpoints from which to capture changes. It normally returns the configured endpoints. If those
+// lead to no leader but other known members do, it returns the other members; see [withFallback].
 func (w *Worker) usableEndpoints(ctx context.Context) []string {
 	endpoints, err := withFallback(ctx, w, func(endpoints []string, id uint64) ([]string, error) {
 		cluster, err := w.connectTo(ctx, endpoints, id, slog.New(slog.DiscardHandler)) // the capture logs its own failures
@@ -160,10 +160,11 @@ func (c *storeCapture) save(ctx context.Context, requestedAt time.Time, newLinea
 	return nil
 }
 
-// findNewLineage returns the lineage that the live cluster has begun in another store, or "" if there is none. If the
-// backup in the argument after is not nil, the lineage must be newer than that backup.
+// findNewLineage returns the name of the lineage (the history since the last restore) under which another store already has
+// backups of the live cluster. It returns "" if there is none. If after is not nil, only a lineage with a newer backup than
+// after counts, and after's own lineage does not.
 //
-// A lineage needs the same name in all stores, so that backups can be copied between them.
+// The name is reused because backups can be copied between stores only if a lineage has the same name in all stores.
 func (c *storeCapture) findNewLineage(ctx context.Context, live *snapshot.Member, after *snapshot.Backup) string {
 	newest, _ := split(queryStores(ctx, c.Worker, storeWait, func(ctx context.Context, s *configuredStore) (*snapshot.Backup, error) {
 		v, err := c.openStore(ctx, s)

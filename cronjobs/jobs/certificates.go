@@ -19,7 +19,8 @@ func (w *Worker) certificates(o *membership.Observation) []status.Certificate {
 		all = append(all, status.Certificate{Name: "client", Expires: ends[0]})
 	}
 	if ends, err := expiries(w.cluster.CACert); err == nil {
-		// A replaced CA certificate is often left in the file beside its successor.
+		// Use the first CA certificate that has not expired. After a renewal, the file often still contains the old
+		// certificate.
 		i := slices.IndexFunc(ends, func(end time.Time) bool { return end.After(w.Now()) })
 		all = append(all, status.Certificate{Name: "CA", Expires: ends[max(i, 0)]})
 	}

@@ -57,8 +57,9 @@ func (w *Worker) verifyChanges(ctx context.Context, v *openedStore, backups []*s
 		english.Plural(int(revisions), "revision", "")), nil
 }
 
-// checkNewestOpens returns an error if no identity can decrypt the newest backup, and therefore the changes after it.
-// Only the keys of older backups may be missing, because they may have been retired.
+// checkNewestOpens returns an error if no configured private key can decrypt the newest backup. In that case, the changes
+// captured after that backup cannot be decrypted either. Older backups are not checked, because their keys may have been
+// retired.
 func checkNewestOpens(ctx context.Context, v *openedStore) error {
 	isOther := func(l snapshot.Listing) bool { return v.cache.ownership().IsOther(l.Lineage) }
 	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verify job reports read errors
@@ -67,7 +68,8 @@ func checkNewestOpens(ctx context.Context, v *openedStore) error {
 		return nil
 	}
 
-	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
+	// Report only a missing key here. Any other error is reported when the backup itself is verified.
+	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil {
 		return fail.WithHint(fmt.Errorf("cannot decrypt the change log after backup %s: %w", newest.ID, seal.ErrNoIdentity),
 			"add the private key for that backup to identityFiles, "+
 				"or stop the process that is encrypting the change log with a key that this daemon does not have")
@@ -93,8 +95,8 @@ func (w *Worker) replayAll(ctx context.Context, v *openedStore, h *replay.Histor
 	return revisions, err
 }
 
-// rehearseChanges rehearses a restore to the newest moment in the lineage of latest, if changes were captured after
-// that backup. It returns text to append to the job's summary.
+// rehearseChanges tests a restore of the backup named latest together with all changes that were captured after it. It does
+// nothing if there are no such changes. It returns text to append to the job's summary.
 func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *snapshot.Backup) (string, error) {
 	if !slices.Contains(w.cluster.Capture, v.name) {
 		return "", nil
@@ -125,8 +127,8 @@ func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *sn
 	return fmt.Sprintf("; also rehearsed the change log up to revision %d%s", now.Revision, renewed), err
 }
 
-// turnWait limits how long a rehearsal waits for permission to take a backup. With a concurrency of 1, the rehearsal
-// itself blocks the backup, so the wait would never end.
+// turnWait limits how long the rehearsal job waits for its turn to take a backup. The limit prevents a deadlock: if only one
+// job may run at a time, the backup would wait forever for the rehearsal job to end.
 const turnWait = time.Minute
 
 // saveNewKeys takes and rehearses a new backup, in order to save a new encryption-at-rest key. It is called when the
@@ -146,7 +148,8 @@ func (w *Worker) saveNewKeys(ctx context.Context, v *openedStore) (string, error
 		return c.save(diskspace.With(ctx, diskspace.Routine), w.Now(), false)
 	})
 	if err != nil {
-		// Do not wrap err. A timed-out wait would look like an interrupted run, which leaves no record.
+		// Do not wrap err with %w. If err is a timeout, the daemon would treat the run as interrupted, and would not record the
+		// failure.
 		return "", fail.WithHint(errors.New("changes made after the backup are encrypted with an encryption-at-rest key that is "+
 			"not in the backup. etcdha tried to take a new backup to save that key, but failed: "+err.Error()),
 			"etcdha snapshot save && etcdha restore rehearse latest")

@@ -31,7 +31,8 @@ func withFallback[T any](ctx context.Context, w *Worker, ask func(urls []string,
 			return again, nil
 		}
 	}
-	return got, err // report the error of the configured endpoints
+	// The other members did not help, so return the original error from the configured endpoints.
+	return got, err
 }
 
 // staleFindings returns a finding for the configured endpoints at which no member responds. isAll reports whether every

@@ -67,7 +67,7 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 		}
 	}
 
-	// Fill the share with the least recently read backups.
+	// Add the least recently read backups until their size reaches the requested fraction of all stored bytes.
 	e.sortByLastExamined(rest)
 	for _, b := range rest {
 		if done > 0 && float64(done) >= share*float64(total) {
@@ -82,8 +82,8 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 // isDamaged reports whether a backup has failed a verification since the run's scheduled time, or has an unreadable
 // report. Callers verify such a backup again, so that the job's error names it again.
 func (e *examination) isDamaged(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
-	// Check both kinds of report. If only the host files are damaged, the report has the "stored-" prefix, and does not
-	// supersede an older report without the prefix.
+	// Check the latest report of both kinds. A verification that finds damage only in the backed-up host files writes a report
+	// with the "stored-" prefix. That report does not supersede an older report without the prefix.
 	for _, kind := range []string{snapshot.ReportVerification, "stored-" + snapshot.ReportVerification} {
 		r, err := e.store.LatestReport(ctx, b, kind)
 		if err != nil {

@@ -51,7 +51,8 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 		err = fail.ReplaceHint(fail.As(fail.ErrUsage, err), "add its private key to encryption.identityFiles")
 	}
 	if errors.Is(err, fail.ErrVerification) && w.hasChanged(ctx, newest) {
-		err = errors.New("it is still being written") // a retry will read the complete file
+		// The file changed while it was read. Report that instead of damage, so that a retry reads the complete file.
+		err = errors.New("it is still being written")
 	}
 	if errors.Is(err, fail.ErrVerification) && fail.Hint(err) == "" {
 		err = fail.WithHint(err, "check the tool that takes the snapshots; if this file is not a snapshot, set foreign.match to exclude it")
@@ -76,7 +77,8 @@ func (w *Worker) usedStores() []config.Store {
 	return append(slices.Clone(w.cluster.Stores), w.cluster.Foreign.Store)
 }
 
-// pruneRecords removes old job records. It is used for offline clusters, which cannot have a prune job.
+// pruneRecords removes old job records. The prune job normally does that, but a cluster that is configured without endpoints
+// cannot have a prune job.
 func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
 	_, err := w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
 		return "", (&pruner{Worker: w, store: v, run: run}).removeRecords(ctx)

@@ -16,8 +16,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// trustedForeign is the job name under which [trustedFile] records are stored. Failed runs are recorded under another
-// name, so they never push out the record of a trusted snapshot.
+// trustedForeign is the job name under which [trustedFile] records are stored. A store keeps a limited number of records per
+// job name. A separate name keeps the records of failed runs from displacing the record of a trusted snapshot.
 const trustedForeign = "foreign-trusted"
 
 // A trustedFile describes a snapshot from another backup tool that has passed the verify-foreign job.
@@ -109,7 +109,8 @@ func (w *Worker) observeForeign(ctx context.Context) status.ForeignStore {
 		return status.ForeignStore{}
 	}
 
-	trusted, _ := w.lastTrustedFile(ctx) // the observation of the stores reports the error
+	// Ignore the error here, because the periodic check of the stores reports unreadable stores.
+	trusted, _ := w.lastTrustedFile(ctx)
 
 	ctx, cancel := context.WithTimeout(ctx, scanWait)
 	defer cancel()

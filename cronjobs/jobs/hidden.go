@@ -23,7 +23,8 @@ const (
 	alarmPeriod = 30 * time.Second
 )
 
-// search is the outcome of the last search for hidden backups in a store.
+// search is the outcome of the last search of a store for hidden backups: locked backups that were deleted or overwritten, but
+// still exist as old object versions.
 type search struct {
 	at     time.Time
 	err    error
@@ -91,9 +92,12 @@ func (v *cache) lockedHidden(now time.Time) []hidden.Backup {
 
 func (v *cache) logDamage() string { return cmp.Or(v.log.Load(), new(cachedLog)).Damage }
 
-// recheckHiddenChanges requests a new search for hidden (deleted or overwritten) segments of the change log. The search
-// runs when the log is next read. It is requested only if the log is damaged or has had hidden segments. An intact log
-// is not searched, because some stores would list the versions of all merged segments.
+// recheckHiddenChanges requests a search for change log files that were deleted or overwritten but still exist as old object
+// versions. The search runs when the log is next read. It is requested only if the log is damaged, or if such files were found
+// before.
+//
+// An intact log is not searched. Small log files are routinely merged and deleted, and some stores would list the old versions
+// of all of them.
 func (v *cache) recheckHiddenChanges() {
 	if n, _ := v.hidden.Changes(); n > 0 || v.logDamage() != "" {
 		v.hidden.ForgetChanges()

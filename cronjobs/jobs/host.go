@@ -8,11 +8,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// minCopyInterval is the shortest snapshot interval at which the daemon copies the member's db file by default.
+// minCopyInterval decides how the daemon takes snapshots by default. If snapshots are at least this far apart, it copies the
+// member's db file. Otherwise, it streams the snapshot from etcd.
 //
-// A copy ends the snapshot stream early, which the member counts as a failed request. etcd's standard alert
-// etcdHighNumberOfFailedGRPCRequests fires if two such failures are less than five minutes apart. Ten minutes leave a
-// margin for a late run.
+// To make a copy, the daemon opens a snapshot stream and ends it early, which the member counts as a failed request. etcd's
+// standard alert etcdHighNumberOfFailedGRPCRequests fires if two such failures are less than five minutes apart. Ten minutes
+// leave a margin for a late run.
 const minCopyInterval = 10 * time.Minute
 
 func newHost(c config.Cluster, guard []string) *snapshot.Host {

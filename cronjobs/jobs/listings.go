@@ -48,7 +48,8 @@ type budgetedStore struct {
 // List implements [storage.Store].
 func (s budgetedStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	list := s.watchedStore.List
-	if seeker, ok := s.Store.(storage.Seeker); ok { // a Seeker is a bucket, which needs no hang detection
+	// Only buckets implement Seeker. Split may call a bucket directly, because calls to a bucket need no check for hangs.
+	if seeker, ok := s.Store.(storage.Seeker); ok {
 		list = relist.Split(list, seeker, s.calls.now())
 	}
 	return s.listings.objects.List(ctx, prefix, list)

@@ -77,7 +77,8 @@ func (w *Worker) connectToVoter(ctx context.Context) (*snapshot.Cluster, error) 
 
 	others, _ := w.finder.Others(ctx, w.etcd)
 	if len(others) == 0 {
-		return c, nil // the caller fails later, when it chooses a member to back up
+		// Only learners are known. Return the connection anyway: the caller fails when it finds no member to back up.
+		return c, nil
 	}
 	c.Close()
 	return w.connectTo(ctx, others, c.ID, w.Log)
@@ -119,7 +120,8 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 	asking.Wait()
 
 	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, fail.ErrUsage) }); i >= 0 {
-		return errs[i] // the files on this host are wrong, not the endpoints
+		// A usage error means that this host's certificate or key files are invalid, so the endpoints are not to blame.
+		return errs[i]
 	}
 	return errors.Join(errs...)
 }
@@ -187,12 +189,12 @@ func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found 
 	return slices.DeleteFunc(causes, func(c finding.Cause) bool { return c.Covers[0] >= len(found) })
 }
 
-// minDefragGain is the fraction of its db that a member must be able to free to be defragmented. A smaller gain is not
-// worth the member's downtime.
+// minDefragGain is the minimum fraction of a member's db that a defragmentation must free. A smaller gain is not worth the
+// member's downtime.
 //
-// The threshold also lets an interrupted run skip the members that are done. A cluster with one voter depends on this:
-// the election lock cannot be renewed during the defragmentation, so the run is interrupted and would otherwise repeat
-// forever.
+// The threshold also makes a repeated run skip the members that were just defragmented. A cluster with one voter depends on
+// this. While its only member is being defragmented, the election lock cannot be renewed, so the run is interrupted and later
+// repeated. Without the threshold, it would repeat forever.
 const minDefragGain = 0.1
 
 var _ = register(jobname.Defrag, (*Worker).defrag)
@@ -223,9 +225,9 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 	return strings.Join(done, ", "), err
 }
 
-// lockMembership takes the membership lock, so that no other process defragments a member during a snapshot. A
-// defragmentation would block the member until the snapshot stream ends. The lock is needed only if another instance
-// may be active. The active instance does not take it for its own snapshots.
+// lockMembership takes the membership lock, so that no other process defragments a member during a snapshot. A defragmentation
+// would block the member until the snapshot stream ends. Only a run that may overlap with another, active instance needs this
+// lock. The active instance therefore takes its own snapshots without it.
 //
 // The lock is unavailable during an alarm or without quorum. In these cases, the backup is taken without the lock.
 func (w *Worker) lockMembership(ctx context.Context) (release func(), err error) {

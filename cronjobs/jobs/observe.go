@@ -40,7 +40,8 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 	restore := w.observeRestore(ctx, seen)
 	members.Restore = restore
 	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
-		// Confirm the apparent data loss. A backup may simply have been taken after the members responded.
+		// A backup is ahead of the members, which looks like data loss. However, the backup may have been taken after the
+		// members responded. Ask the members again to be sure.
 		members = w.ObserveMembers(ctx)
 	}
 

@@ -145,8 +145,9 @@ func (s *Store) Save(ctx context.Context, now time.Time) error {
 	return s.Put(ctx, s.dir()+now.UTC().Format(nameFormat), lasting{&packed})
 }
 
-// lasting marks the upload of a bundle as [storage.Lasting], because other processes may use the bundle as soon as it
-// exists. The mark also keeps the bundle out of cold storage classes.
+// lasting marks an upload as [storage.Lasting], which means that the store must not remove the object again once it exists. A
+// bundle (the cache of backup metadata) needs this, because other processes may use it immediately. The mark also keeps the
+// bundle out of cold storage classes.
 type lasting struct{ io.Reader }
 
 // Lasting implements [storage.Lasting].

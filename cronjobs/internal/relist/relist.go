@@ -113,7 +113,8 @@ func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) (
 		return nil, err
 	}
 
-	// The division rounds down, so a lineage with fewer than PerMinute backups is always listed in full.
+	// Postpone the next full listing by one minute for every c.PerMinute backups. With fewer backups than that, the division
+	// gives 0, so every listing is a full listing.
 	minutes := c.observe(prefix, entries) / c.PerMinute
 	l.entries = entries
 	l.due = c.Now().Add(min(time.Duration(minutes)*time.Minute, longestPause))
