@@ -83,8 +83,9 @@ func (e *Etcd) SharedFlags(ctx context.Context) ([]string, error) {
 // checkSameHistory returns an error if the etcd servers of the apiserver belong to different clusters or histories. The
 // correct member list is unknown in that case.
 func (e *Etcd) checkSameHistory(o *membership.Observation) error {
-	// Ignore other clusters that were not found at the configured endpoints. A member's client URL may be a loopback
-	// address, where the apiserver's host runs an unrelated etcd.
+	// Ignore another cluster unless it answered at one of the configured endpoints. Such a cluster may have been found by
+	// accident: a member may advertise a loopback client URL, and on the apiserver's host that URL may lead to an
+	// unrelated etcd.
 	o.Foreign = slices.DeleteFunc(o.Foreign, func(f membership.Foreign) bool { return !slices.Contains(e.observe.Endpoints, f.Endpoint) })
 
 	for _, f := range membership.Findings(o) {

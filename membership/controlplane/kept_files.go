@@ -28,12 +28,13 @@ const (
 	queryTimeout = 2 * time.Second
 )
 
-// CheckKeptFiles returns an error if a backup would include this host's control-plane files, although this control
-// plane uses a different etcd cluster. A restore would then install the keys of the wrong cluster. The check compares
-// cluster ids, because etcd may run on other hosts.
+// CheckKeptFiles returns an error if a backup of one etcd cluster would include the files of a control plane that uses a
+// different etcd cluster. Restoring that backup would install the keys of the wrong cluster. The check compares cluster
+// ids, because etcd may run on other hosts.
 //
-// names lists the files to include. clusterID and endpoints identify the etcd that is backed up. The endpoints are
-// compared only if none of the kube-apiserver's etcd servers responds.
+// The parameter names lists this host's files that the backup is to include. clusterID and endpoints identify the etcd
+// cluster that is backed up. The endpoints are compared with the etcd servers of this host's kube-apiserver only if none
+// of those servers responds.
 func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpoints []string) error {
 	if slices.ContainsFunc(names, installer.IsWord) {
 		setup := etcdflags.OfHost("/")
@@ -82,7 +83,9 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 
 	// No server has responded. Compare the local data directory and the URLs instead.
 	if apiserver.TopologyOf(f.Servers, nil) == apiserver.Stacked && clusterID != 0 && etcdflags.OfHost("/").Owner().Cluster == clusterID {
-		return nil // for example, during a salvage of this host's data
+		// The apiserver uses the local etcd, whose data belongs to the given cluster. That etcd can be down, for example
+		// while a snapshot is being salvaged from its data.
+		return nil
 	}
 	for _, endpoint := range endpoints {
 		if slices.ContainsFunc(servers, func(server string) bool { return apiserver.SameServers([]string{server}, []string{endpoint}) }) {
@@ -97,8 +100,9 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 
 const keptHint = "to include these files, take the backup on a control-plane node of the same cluster"
 
-// candidateServers returns the URLs at which to try the etcd servers of an apiserver. For each loopback URL, it adds
-// URLs with the host's addresses, because a pod has its own loopback interface.
+// candidateServers returns the URLs at which this process should try to reach an apiserver's etcd servers. This process
+// may run in a pod, where a loopback URL does not lead to the host. So for each loopback URL, the result also has URLs
+// with the host's addresses.
 func candidateServers(f *etcdservers.File) ([]string, error) {
 	announced, err := apiserver.Announced(f, apiserver.NewHost())
 	if err != nil {

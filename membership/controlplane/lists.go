@@ -60,8 +60,9 @@ func reportOfFile(f *etcdservers.File, o *membership.Observation) (r apiserver.R
 	return r
 }
 
-// FindUnused returns a finding if the apiservers use so few members that the API tolerates fewer failures than etcd
-// does. own is the file of the apiserver on this host, and may be nil.
+// FindUnused returns a finding if the apiservers use too few of etcd's members. Too few means that the failure of just
+// those members would stop the Kubernetes API, although etcd would still have quorum. The parameter own is the manifest or
+// unit of this host's apiserver, and may be nil.
 func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) []membership.Finding {
 	margin := o.Reported().Count().Tolerates()
 	if margin < 1 {

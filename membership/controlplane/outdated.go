@@ -11,9 +11,10 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
-// TellOutdated shows the user each running apiserver whose server list lacks a voter, and the command that fixes the
-// list. If hasNewAddress is set, it also shows the apiservers whose lists are unknown. It skips stacked apiservers,
-// which need no change, and apiservers that an agent keeps up to date.
+// TellOutdated shows the user each running apiserver whose list of etcd servers lacks a voter, and the command that fixes
+// the list. If hasNewAddress is set, it also shows the apiservers whose lists are unknown. It skips an apiserver that uses
+// only the etcd on its own host, which needs no change. It also skips an apiserver whose list "etcdha apiserver follow"
+// keeps up to date.
 func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation, hasNewAddress bool) {
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil && hasNewAddress {
@@ -49,8 +50,8 @@ func missingVoters(r *apiserver.Report, o *membership.Observation) (names []stri
 	return names
 }
 
-// uses reports whether the apiserver of report r uses member m. It compares URLs as well as ids, because a replacement
-// at the same address has a new id.
+// uses reports whether the apiserver that wrote report r uses member m. It compares URLs as well as member ids. The report
+// may predate the replacement of a member, and the replacement has a new id at the same address.
 func uses(r *apiserver.Report, m *membership.Member) bool {
 	isListed := func(url string) bool { return apiserver.SameServers(r.Servers, append([]string{url}, r.Servers...)) }
 	isStackedOn := func(address string) bool {

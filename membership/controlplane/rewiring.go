@@ -31,7 +31,9 @@ type Rewiring struct {
 	own, announced []string              // the results of [Addresses]
 }
 
-// Addresses returns the addresses of this host's etcd member, and the addresses under which the apiserver may be registered.
+// Addresses returns two lists of addresses for the apiserver that f configures. The result own has the addresses by which
+// an etcd member on this host is recognized. The result announced has the addresses that the apiserver may have published
+// in the Endpoints object default/kubernetes.
 func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 	host := apiserver.NewHost()
 	own, err = apiserver.OwnAddresses(f, host)
@@ -41,9 +43,9 @@ func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 	return own, announced, err
 }
 
-// Servers returns the etcd servers in f, followed by the servers that f listed before an interrupted change. The copies
-// argument is the directory that holds the record of such a change. An unreadable record is ignored, because resuming
-// the change reports the error.
+// Servers returns the etcd servers that the apiserver's file f lists. If a change to that list was interrupted, Servers
+// appends the servers from before the change. The parameter copies is the directory in which such a change is recorded.
+// Servers ignores an unreadable record, because the command that resumes the change reports that error.
 func Servers(f *etcdservers.File, copies string) []string {
 	servers := slices.Clone(f.Servers)
 	before, _, _ := (&apiserver.Site{Copies: copies}).Interrupted(f)
@@ -140,7 +142,7 @@ func (r *Rewiring) Recheck(ctx context.Context) func(*apiserver.Membership) erro
 // CheckAgent returns an error if the agent on this host would overwrite the server list that the user specified.
 func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	if r.observed != nil {
-		return nil // the list comes from the members
+		return nil // the user specified no list, so the list was derived from the members
 	}
 
 	last, err := r.lastReport(ctx)
@@ -154,7 +156,7 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	}
 	kept, err := apiserver.Choose(r.newWish(ctx, r.Choice.Servers, observed))
 	if err != nil || apiserver.SameServers(kept.Servers, r.Choice.Servers) {
-		return nil // the agent does not change this list
+		return nil // the agent would leave the user's server list unchanged
 	}
 
 	return fail.WithHint(fail.Unsafef("the agent on this host (etcdha apiserver follow) would change the server list back to %s",
@@ -167,8 +169,9 @@ var ErrAwaited = errors.New("a member removal is waiting for this apiserver to r
 
 // Report records in etcd which members the apiserver uses. f is the apiserver's current manifest or unit.
 //
-// The report also confirms removal marks, which ask the apiservers to stop using a member. It confirms all marks that
-// exist when the members are read, so that read comes first.
+// Before a member is removed, it gets a mark in etcd that asks the apiservers to stop using it. A report counts as this
+// apiserver's confirmation of every mark that existed when Report read the members. Report therefore reads the members
+// before it does anything else.
 func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdservers.File) error {
 	observed, err := r.Etcd.Observe(ctx)
 	if err != nil {
@@ -206,7 +209,9 @@ func (r *Rewiring) writeReport(ctx context.Context, site *apiserver.Site, f *etc
 		return err
 	}
 	report.At = r.Now().UTC()
-	report.Agent = last != nil && last.Followed(report.At) // a running agent stays registered
+	// If the last report shows that "etcdha apiserver follow" (the agent) is running on this host, the new report must say
+	// so too.
+	report.Agent = last != nil && last.Followed(report.At)
 
 	return r.Etcd.Registry.Report(ctx, report)
 }

@@ -31,7 +31,9 @@ func (a *Apiservers) Foresee(ctx context.Context, clusterID uint64, members []me
 		return nil, err
 	}
 	for _, m := range a.unmarked(members, marks) {
-		m.Revision = math.MaxInt64 // no apiserver has confirmed a mark that does not exist yet
+		// This member is not yet marked for removal, so simulate its mark. Give the mark the highest possible revision, so
+		// that no apiserver appears to have confirmed it.
+		m.Revision = math.MaxInt64
 		marks = append(marks, m)
 	}
 
@@ -80,13 +82,14 @@ func (a *Apiservers) stillUsed(endpoints []apiserver.Endpoint, clusterID uint64,
 // Lost records which of the members to be removed are down. Package membership calls it before [Apiservers.Withdraw].
 func (a *Apiservers) Lost(members []quorum.ID) { a.lost = members }
 
-// mayUse reports whether an apiserver that has not confirmed a removal may still depend on the member.
+// mayUse reports whether an apiserver may still depend on a member that is to be removed. It is called for an apiserver
+// that has not confirmed that it stopped using the member.
 //
-// If the member is down, no apiserver adds it to its server list. The apiserver's last report is therefore reliable at
-// any age, and the removal cannot affect a stopped apiserver.
+// If the member is down, no apiserver will add the member to its server list. So the apiserver's last reported list is
+// reliable, however old it is. And a stopped apiserver cannot be affected by the removal.
 //
-// If the member is up, even a stopped apiserver counts, because it may just be restarting. It is ignored after it has
-// been down for [apiserver.LockTTL], provided that its list has other members.
+// If the member is up, even a stopped apiserver may depend on it, because that apiserver may just be restarting. mayUse
+// disregards a stopped apiserver only if it has been down for [apiserver.LockTTL] and its list also has other members.
 func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) bool {
 	r := e.Report
 	isRunning := e.Address != ""
@@ -103,7 +106,7 @@ func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) boo
 	since, seen := a.absent[key]
 	if isRunning || !seen {
 		since = a.Now()
-		a.absent[key] = since // refreshed on each call while the apiserver runs
+		a.absent[key] = since // the last time that the apiserver was seen running, or else the time of the first check
 	}
 
 	others := slices.ContainsFunc(r.Members, func(id uint64) bool { return !a.marked[quorum.ID(id)] })

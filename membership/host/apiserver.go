@@ -89,7 +89,9 @@ func ReadServers(name string) (*etcdservers.File, error) {
 	return f, WithRemedy(err)
 }
 
-// WithRemedy adds the remedy of an [etcdservers.Refusal] as a hint, and marks a missing file or list as a usage error.
+// WithRemedy prepares an error from reading an apiserver's list of etcd servers for display. If err is an
+// [etcdservers.Refusal], WithRemedy attaches the refusal's advice as a hint. If err says that the apiserver's file, or the
+// server list in that file, was not found, WithRemedy marks err as a usage error.
 func WithRemedy(err error) error {
 	if refusal, ok := errors.AsType[*etcdservers.Refusal](err); ok {
 		return fail.WithHint(err, "%s", refusal.Instead)

@@ -68,7 +68,8 @@ func handshake(ctx context.Context, client etcdclient.Config, address string) er
 
 const certificateHint = "install certificates for this host that are signed by the cluster's CA, and repeat the command"
 
-// tlsFiles returns the host paths of the TLS files in etcd's flags with a prefix, such as "peer-". An unknown path is "".
+// tlsFiles returns the host paths of the CA, certificate and key files that etcd's flags name. prefix selects the flags:
+// for example, "peer-" selects --peer-cert-file. A path is "" if it is unknown.
 func tlsFiles(setup *etcdflags.Setup, prefix string) etcdclient.Config {
 	file := func(name string) string { return setup.OnHost(setup.Value(prefix + name)) }
 	files := etcdclient.Config{CACert: file("trusted-ca-file")}

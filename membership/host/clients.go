@@ -23,7 +23,8 @@ func Clients(ctx context.Context) (all []*Program) {
 		}
 
 		manager := &staticPod{name: pod.Name, inPlace: pod.Path}
-		if s, unknown := manager.state(ctx); s.run != "" || unknown != nil { // Restart will report an unknown state
+		// Include a pod that is running. Also include a pod whose state is unknown, so that Restart reports the error.
+		if s, unknown := manager.state(ctx); s.run != "" || unknown != nil {
 			all = append(all, &Program{Name: pod.Name, manager: manager, grace: etcdGrace, foreign: true})
 		}
 	}

@@ -26,9 +26,9 @@ const (
 	DefaultEndpoint = "127.0.0.1:2379"
 )
 
-// Connection fills config with the settings that this host's programs use to reach etcd; see [FindEtcd]. If they use a
-// local member, only that member's endpoint is kept. If the local member does not answer, the other members are listed
-// before it.
+// Connection fills config with the settings that this host's programs use to reach etcd; see [FindEtcd]. If one of their
+// endpoints is a member on this host, config gets only that endpoint. If that local member does not answer, config also
+// gets the endpoints of the other members, ahead of the local endpoint.
 func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config) {
 	found, source := OwnConnection()
 	if source == "" {

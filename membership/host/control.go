@@ -13,7 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// ErrExits means that a program was started, and ends again and again.
+// ErrExits means that a program exits again after every start.
 var ErrExits = errors.New("ends after each start")
 
 // DefaultWait is the default for Control.Wait. It gives kubelet time to start on an overloaded host and to pull an image.
@@ -37,10 +37,11 @@ const (
 // Control stops and starts the programs of this host. A lock serializes the calls on one host. Every call is safe to
 // repeat, even after the process was killed.
 //
-// Control does not rely on kubelet to act on a manifest. A kubelet that has not reached an apiserver since it started
-// stops no pods, and so does not start a changed pod either. A running kubelet may be in the middle of a start, or in a
-// back-off of five minutes. Control therefore stops containers itself and restarts kubelet, which then knows only the
-// current manifests. Restarting kubelet does not stop any container.
+// Control does not rely on kubelet to react when a manifest is moved or changed, for two reasons. First, a kubelet that
+// has not reached an apiserver since it started never stops a pod, and so cannot replace a changed pod. Second, kubelet
+// may be in the middle of starting the pod, or may be backing off for five minutes. Control therefore stops containers
+// itself, and restarts kubelet so that kubelet knows only the current manifests. Restarting kubelet does not stop any
+// container.
 type Control struct {
 	Wait    time.Duration // time limit for each wait
 	Kills   bool          // kill programs without a grace period

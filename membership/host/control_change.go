@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// restartGrace is the time that a follower gets to finish its requests. With more time, etcd would only wait for its
-// clients' watches.
+// restartGrace is the time that an etcd follower gets to finish its requests before it is killed. A longer time would not
+// help: etcd would spend it waiting for its clients' watches to end.
 const restartGrace = time.Second
 
 // RestartWith changes a program's files and restarts it. systemd or kubelet starts the program again even if etcdha is
@@ -31,7 +31,8 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 		return err
 	}
 
-	// Stop kubelet first. It would stop etcd before the apiserver, and would restart the apiserver immediately.
+	// Kill kubelet before changing the files. A running kubelet would stop etcd before the apiserver, which is the wrong
+	// order. It would also restart a stopped apiserver immediately.
 	hasEndedKubelet := endKubelet(ctx, one)
 
 	// Finish even after an interrupt, because the old etcd would block the ports of the new etcd.

@@ -40,9 +40,10 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 
 // restartKubelet restarts kubelet so that it starts the programs.
 //
-// It also stops an apiserver whose only etcd is down, because that apiserver would delay kubelet. A restarted kubelet
-// mounts no volumes until it has asked for its node's status (updateReconstructedFromNodeStatus), and such an apiserver
-// blocks each request for a minute. kubelet starts the stopped apiserver again, together with etcd.
+// If an apiserver's only etcd is down, restartKubelet also stops that apiserver, because it would delay kubelet. A
+// restarted kubelet first asks the apiserver for its node's status, and mounts no volumes until that request ends (see
+// updateReconstructedFromNodeStatus in kubelet's source). An apiserver without etcd blocks each request for a minute.
+// kubelet later starts the stopped apiserver again, together with etcd.
 func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
 	var hanging []*Program
 	for _, p := range managed(programs) {
@@ -73,9 +74,9 @@ func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error
 	return nil
 }
 
-// endKubelet kills kubelet if it runs one of these programs, and reports whether it did. kubelet would otherwise stop
-// or restart the containers that are being killed. Its unit must have Restart=always, so that kubelet comes back if
-// etcdha dies.
+// endKubelet kills kubelet if kubelet runs one of these programs, and reports whether it did. A running kubelet would
+// interfere by stopping or restarting the containers that etcdha is about to kill. endKubelet acts only if kubelet's unit
+// has Restart=always, so that kubelet comes back even if etcdha dies.
 func endKubelet(ctx context.Context, programs []*Program) bool {
 	isEnabledPod := func(p *Program) bool { pod, is := p.manager.(*staticPod); return is && HasContent(pod.inPlace) }
 	if !slices.ContainsFunc(programs, isEnabledPod) {

@@ -35,7 +35,9 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	switch {
 	case s.Installer != nil:
 		return s.Installer.Members
-	case len(o.Listed()) == 1: // --force-new-cluster leaves a single member
+	// If only one member is left, etcd's --force-new-cluster may have removed this host's member. So advise adding the
+	// member again.
+	case len(o.Listed()) == 1:
 		return "to add it again, " + installer.Recover
 	case o.Layout() == advice.ByHand || line == "":
 		return "to stop its etcd for good, run on this host: " + installer.Stop
@@ -55,7 +57,7 @@ func cleanUpCommand(s *etcdflags.Setup, o *membership.Observation) string {
 		taken = slices.Concat(taken, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), etcdclient.Hosts(m.ClientURLs...))
 
 		for _, peerURL := range m.PeerURLs {
-			own, _ := PeerURLLike(peerURL) // skip a member to which this host has no route
+			own, _ := PeerURLLike(peerURL) // own is empty if this host has no route to the member
 			removed.Addresses = append(removed.Addresses, etcdclient.Hosts(own...)...)
 		}
 	}

@@ -19,8 +19,9 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// makeDirectories creates etcd's missing directories, owned by etcd's user. That user is rarely allowed to create them,
-// and systemd does not start a unit without its working directory. Existing directories are not changed.
+// makeDirectories creates etcd's missing directories, and makes etcd's user their owner. etcd could not create them
+// itself: its user rarely has the permission, and systemd does not even start a unit whose working directory is missing.
+// Existing directories are not changed.
 func (c *Control) makeDirectories(ctx context.Context, p *Program) error {
 	if p.setup.HasDynamicUser() {
 		return nil
@@ -74,14 +75,15 @@ func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
 	}
 
 	holdsOnly := func(dir string) bool { return filepath.Dir(dir) == name && isAloneInParent(dir) }
-	wal, _ := setup.WALDir() // an unknown directory is left alone
+	wal, _ := setup.WALDir() // if the WAL directory is unknown, only the other two tests apply
 	return IsNamedAfterEtcd(target) || holdsOnly(filepath.Join(setup.DataDir(), "member")) || holdsOnly(filepath.Clean(wal))
 }
 
-// DisksToTakeOver returns the existing directories that must be given to etcd's user before a new member starts.
+// DisksToTakeOver returns the existing directories whose owner must change from root to etcd's user before a new member
+// starts.
 //
-// The data directory is included because a new disk belongs to root. The parent of the WAL directory is included,
-// unless it holds other files, because etcd builds the WAL under a temporary name and renames it.
+// One is the data directory, because a new disk belongs to root. The other is the parent of the WAL directory: etcd builds
+// the WAL there under a temporary name, and then renames it. That parent is omitted if it holds other files.
 func DisksToTakeOver(setup *etcdflags.Setup, user string) []string {
 	if isRoot(user) || setup.HasDynamicUser() || setup.DataDir() == "" {
 		return nil

@@ -102,8 +102,8 @@ func KeysOfCA(certFile string) []string {
 	return slices.DeleteFunc([]string{stem + ".key", stem + "-key.pem"}, func(name string) bool { return !HasContent(name) })
 }
 
-// EssentialFiles returns the irreplaceable files listed in a kube-apiserver's unit, plus the key of its client CA. The
-// keys of other CAs are omitted, because often only one node has them.
+// EssentialFiles returns the irreplaceable files that a kube-apiserver's unit names, plus the private key of the
+// kube-apiserver's client CA. It omits the private keys of other CAs, because those often exist on only one node.
 func EssentialFiles(f *etcdservers.File) (all []string) {
 	unit := installer.Server{Args: f.Args}
 	for _, name := range unit.Values(append([]string{"etcd-cafile"}, filesearch.EssentialFlags...)...) {

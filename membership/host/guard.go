@@ -1,5 +1,7 @@
-// Package host knows how this host runs etcd and kube-apiserver, and keeps its etcd a member of its cluster. [Decide] and
-// [Guarded] are pure functions. A [Control] is the one way to stop and start these programs, and a [Service] uses it for an etcd that joins.
+// Package host finds out how this host runs etcd and kube-apiserver, and keeps this host's etcd in its cluster.
+//
+// All stopping and starting of these programs goes through a [Control]. A [Service] uses a Control to start an etcd that
+// is joining a cluster. [Decide] and [Guarded] are pure functions.
 //
 // It is not offered to other programs: see docs/testing.md.
 package host
@@ -21,11 +23,11 @@ func Bootstraps(s *etcdflags.Setup) (bootstraps, known bool) {
 	return etcdflags.Bootstraps(append([]string{"--name=default"}, s.Flags...)) // etcd's default name
 }
 
-// Guarded returns the edit that makes a member's etcd refuse to start without its data: the path of a file, and its new
-// text. path is "" if no edit is needed.
+// Guarded returns the edit that makes a member's etcd refuse to start without its data: the path of a file, and the file's
+// new text. path is "" if no edit is needed.
 //
-// The edit lists only the member itself in --initial-cluster, as kubeadm does. If etcd knew the other members, it would
-// get its old ID from them, and vote as if it still had its data.
+// The edit lists only the member itself in --initial-cluster, as kubeadm does. If the flag listed the other members too,
+// an etcd that had lost its data would get its old member ID from them. It would then vote as if it still had its data.
 func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err error) {
 	const byHand = "edit the etcd configuration by hand, and set --initial-cluster-state=existing"
 
@@ -53,9 +55,10 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 
 // Process returns the PID of a member that runs on this host, or 0 if no such process is visible.
 //
-// The match is strict because root will run and copy the process's executable, and any user can start an etcd on a copy
-// of the data. If the host's manifest or unit belongs to the member, the process must have the db of that manifest or
-// unit open. Otherwise, it must be the only process with the member's IDs.
+// Process must not pick an impostor, because root will run and copy the executable of the chosen process. Any user could
+// start an etcd on a copy of the member's data. So if the host has a manifest or unit for the member, the process must
+// have opened the db that this manifest or unit names. If the host has none, the process must be the only one with the
+// given cluster ID and member ID.
 func Process(cluster uint64, member quorum.ID) int {
 	return processOf(datadir.Owner{Member: uint64(member), Cluster: cluster}, func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 }

@@ -18,8 +18,8 @@ type Seen struct {
 	Revision int64         // revision of the local data, or 0 if unknown
 	Members  []quorum.ID   // members listed in the local data; empty if unknown
 
-	// Cluster is the cluster that the local data belongs to. If only a different cluster has quorum, Cluster is that
-	// cluster. It is nil if no member answers.
+	// Cluster is the observed cluster, normally the one that the local data belongs to. If that cluster has no quorum but
+	// a different cluster has, Cluster is the different cluster. Cluster is nil if no member answers.
 	Cluster *membership.Observation
 }
 
@@ -35,7 +35,7 @@ const (
 	Wait    Action = "wait"   // wait for the cluster to have quorum
 	Refuse  Action = "refuse" // refuse to use data that does not belong to the member
 
-	Mistaken Action = "mistaken" // the member is running, so its data must be in another directory
+	Mistaken Action = "mistaken" // no data was found although the member is running, so the data must be elsewhere
 )
 
 // Decision is what to do, and why.
@@ -48,9 +48,9 @@ type Decision struct {
 
 // Decide returns the next action for a host.
 //
-// An etcd without data may start only to join a cluster that has quorum. An etcd with data starts even if the cluster
-// does not answer, because all hosts may be booting together. Data is refused only if a running cluster proves it
-// obsolete.
+// An etcd without data may start only to join a cluster that has quorum. An etcd with data starts even if the cluster does
+// not answer, because all hosts may be booting together. Decide refuses to start an etcd with data only if a running
+// cluster proves that the data is obsolete.
 func Decide(s Seen) Decision {
 	o := s.Cluster
 	if o != nil && o.HasQuorum {
@@ -118,8 +118,9 @@ func withData(s Seen) Decision {
 
 // isAhead reports whether the local data may be newer than the data of the cluster that answers.
 //
-// A lower local revision does not rule that out. If the cluster has the old cluster ID but only one member, that member
-// may have bootstrapped on an empty disk, and reached a higher revision since.
+// The local data can be newer even if its revision is lower. Suppose that the answering cluster has the same ID as the
+// local data, but has only one member. That member may have started a new history on an empty disk, and may since have
+// passed the local revision.
 func (s Seen) isAhead() bool {
 	listed := s.Cluster.Listed()
 	newest := int64(0)
@@ -132,7 +133,8 @@ func (s Seen) isAhead() bool {
 	return s.Revision > newest || s.Owner.Cluster == s.Cluster.ClusterID && len(listed) == 1 && len(s.Members) > 1
 }
 
-// hasBootstrapped reports whether an etcd answers with the member's IDs, but with a different history.
+// hasBootstrapped reports whether member m seems to have bootstrapped a new cluster: an etcd answers with m's cluster ID
+// and member ID, but has a different history than the other members.
 func hasBootstrapped(o *membership.Observation, m *membership.Member) bool {
 	return m.Status == nil && slices.ContainsFunc(membership.Findings(o), func(f membership.Finding) bool {
 		return f.Member == m.Label() && (f.Code == finding.TwoClusters || f.Code == finding.OtherCluster)

@@ -11,16 +11,17 @@ import (
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 )
 
-// GuardedByKubeadm edits kubeadm's ClusterConfiguration so that etcd cannot bootstrap a new cluster after kubeadm
-// upgrade. Comments and the order of keys are preserved. With an external etcd, nothing changes.
+// GuardedByKubeadm edits kubeadm's ClusterConfiguration, from which "kubeadm upgrade" regenerates etcd's manifest. With
+// the edit, the regenerated manifest does not let etcd bootstrap a new cluster. Comments and the order of keys are
+// preserved. With an external etcd, nothing changes.
 //
-// kubeadm init fails with the resulting configuration, unless etcd already has data.
+// "kubeadm init" fails with the edited configuration, unless etcd already has data.
 func GuardedByKubeadm(configuration string) (string, error) {
 	return SetByKubeadm(configuration, "initial-cluster-state", "existing")
 }
 
-// SetByKubeadm sets a flag of etcd in kubeadm's ClusterConfiguration, as [GuardedByKubeadm] does. An empty value
-// removes the flag.
+// SetByKubeadm sets an etcd flag in kubeadm's ClusterConfiguration, and returns the edited configuration. An empty value
+// removes the flag. Comments and the order of keys are preserved. With an external etcd, nothing changes.
 func SetByKubeadm(configuration, name, value string) (string, error) {
 	set := func(text string, doc *yaml.Node) (hasChanged bool, _ error) {
 		etcd, err := etcdSection(text, doc)

@@ -109,7 +109,8 @@ var kmsSocket = regexp.MustCompile(`unix://(/[^\s"',}]+)`)
 // neededMounts returns the mount paths of the volumes that hold the encryption configuration and its KMS sockets.
 func (e *KubeadmEncryption) neededMounts() []string {
 	needed := []string{path.Clean(e.inPod)}
-	content, _ := textfile.Read(e.File) // fails without root, but so does kubeadm
+	// Ignore a read error. Only root can read the file, and kubeadm cannot run without root either.
+	content, _ := textfile.Read(e.File)
 	for _, found := range kmsSocket.FindAllSubmatch(content, -1) {
 		needed = append(needed, string(found[1]))
 	}
@@ -135,7 +136,8 @@ func KubeadmOmitsEncryption(f *etcdservers.File, clusterConfiguration, patches s
 	return isEncrypting && !strings.Contains(clusterConfiguration, encryptionFlag) && !isPatched(patches, encryptionFlag)
 }
 
-// EncryptionFile returns the path on this host of a kube-apiserver's keys for encryption at rest, or "". f may be nil.
+// EncryptionFile returns the host path of the file that holds a kube-apiserver's keys for encryption at rest, or "" if
+// there is none. f is the kube-apiserver's manifest or unit, and may be nil.
 func EncryptionFile(f *etcdservers.File) string {
 	if name, _ := cmp.Or(f, new(etcdservers.File)).Value("--" + encryptionFlag); path.IsAbs(name) {
 		return f.HostPath(name)

@@ -6,10 +6,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// ExternalEtcdHere returns kubeadm's etcd.external settings for this host, or nil if etcd is stacked. If servers is not
-// empty, it replaces the endpoints.
+// ExternalEtcdHere returns kubeadm's etcd.external settings, adapted to this host. It returns nil if etcd runs on the
+// control-plane nodes. If servers is not empty, it replaces the etcd endpoints in the settings.
 //
-// The stored settings name the client certificate of one old host. If this host lacks that file, it uses its own certificate.
+// The settings that are stored in the cluster name the client certificate file of one particular host. If this host lacks
+// that file, the result names this host's own client certificate instead.
 func (s KubeadmSettings) ExternalEtcdHere(servers []string) *ExternalEtcd {
 	if s.External == nil {
 		return nil

@@ -31,8 +31,9 @@ const schedulerKubeconfig = "/etc/kubernetes/scheduler.conf"
 
 // ThisNode returns this host's settings as a control-plane node.
 //
-// The address and port come from the host's kube-apiserver. A new host has none, and takes them from the argument old, which
-// lists the endpoints of the cluster's kube-apiservers. If peerURLs is not empty, its first URL overrides the address.
+// The address and port come from the host's kube-apiserver. A new host has no kube-apiserver yet, so ThisNode looks them
+// up in the parameter old, which lists the endpoints of the cluster's kube-apiservers. If peerURLs is not empty, the first
+// peer URL determines the address instead.
 func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (KubeadmNode, error) {
 	name, err := NodeName()
 	if err != nil {

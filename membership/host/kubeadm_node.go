@@ -31,8 +31,8 @@ type KubeadmNode struct {
 	External *ExternalEtcd
 }
 
-// overwritingPhases are the phases of kubeadm init that replace objects of the cluster. The phase show-join-command is
-// included only because it depends on the others.
+// overwritingPhases are the phases of "kubeadm init" that would overwrite objects in the cluster. The phase
+// show-join-command overwrites nothing. It is listed because it cannot run without the other phases.
 var overwritingPhases = []string{"upload-config", "bootstrap-token", "addon", "show-join-command"}
 
 // kubeadmPeerPort is the port on which kubeadm lets etcd listen for its peers.
@@ -114,7 +114,9 @@ func (c *KubeadmCluster) Settings() (KubeadmSettings, error) {
 func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map[string]any {
 	settings, _ := c.Settings() // the caller has already parsed this YAML
 	registration := kubeadm.Registration(n.Name, n.Socket, settings.DataDir)
-	if c.Untainted { // a new taint could leave the workloads without a node
+	// If the cluster's control-plane nodes have no taint, do not taint this node either. The workloads could otherwise be
+	// left without a node to run on.
+	if c.Untainted {
 		registration["taints"] = []string{}
 	}
 

@@ -79,8 +79,9 @@ const (
 	restartScheduledID = "5eb03494b6584870a536b337290809b3"
 )
 
-// messagesUntilExit extracts the messages from JSON-encoded journal entries. It stops at the restart that follows the unit's
-// last exit. It does not cut at the exit itself, because the journal may record a process's last output after its exit.
+// messagesUntilExit extracts the messages from a unit's JSON-encoded systemd journal entries. If systemd has restarted the
+// unit after its last exit, the messages from that restart onward are omitted. The cut is at the restart and not at the
+// exit, because the journal may record a process's last output after the exit.
 func messagesUntilExit(entries string) string {
 	var messages []string
 	restart := -1

@@ -35,8 +35,9 @@ func readManifest(path string) (manifest, error) {
 	return manifest{namespace: pod.Namespace, name: pod.Name, container: c.Name, image: c.Image, args: c.Args}, err
 }
 
-// isPod reports whether a static pod belongs to this manifest. kubelet names a pod NAME-NODE, so the prefix is not
-// enough: "etcd-events-cp1" also begins with "etcd-".
+// isPod reports whether the static pod with this namespace and name was created from this manifest. kubelet names a pod
+// NAME-NODE, after the manifest's pod name and the node. Matching the prefix "NAME-" is not enough, because the pod
+// "etcd-events-cp1" also begins with "etcd-". So a longer match in otherManifests wins.
 func (m manifest) isPod(namespace, name string, otherManifests []string) bool {
 	isLonger := func(other string) bool { return len(other) > len(m.name) && strings.HasPrefix(name, other+"-") }
 	return namespace == m.namespace && strings.HasPrefix(name, m.name+"-") && !slices.ContainsFunc(otherManifests, isLonger)
@@ -55,8 +56,9 @@ func (m manifest) runs(all []cri.Sandbox) (runs []cri.Container) {
 	return runs
 }
 
-// differs reports whether a process's command line contradicts this manifest. It allows for an image entrypoint before
-// the arguments, and for kubelet's expansion of $(NAME) and $$.
+// differs reports whether a process was started with other arguments than this manifest has. It ignores extra leading
+// arguments, which come from the image's entrypoint. It also ignores arguments that contain "$", because kubelet expands
+// $(NAME) and $$.
 func (m manifest) differs(process []string) bool {
 	if len(process) == 0 {
 		return false

@@ -11,9 +11,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// MemberRecordFile is the JSON file with a host's [MemberRecord]. It is outside etcd's data directory, so that it
-// survives a loss of the data. It is also outside the service's directory, because only root may decide which hosts get
-// the cluster's keys.
+// MemberRecordFile is the JSON file with a host's [MemberRecord]. The file is outside etcd's data directory, so that it
+// survives a loss of the data. It is also outside the directory of the etcdha service, so that only root can write it.
+// This matters because a recovery gives the cluster's keys to the hosts that the record lists.
 const MemberRecordFile = "/var/lib/etcdha-members.json"
 
 // A MemberRecord lists the members of a cluster after the last change that etcdha has made. A recovery needs the record
@@ -28,8 +28,9 @@ type MemberRecord struct {
 	Removed []dbfile.Member `json:"removed,omitempty"`
 }
 
-// NewMemberRecord returns the record of an observed cluster. A leaving member is recorded as removed once the cluster
-// has no member at its address.
+// NewMemberRecord returns the [MemberRecord] for an observed cluster. The parameter leaving lists the members that are
+// being removed. The record lists such a member as removed only if the cluster no longer has any member at the same
+// address.
 func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) MemberRecord {
 	r := MemberRecord{Cluster: o.ClusterID, At: o.At}
 	for _, m := range o.Listed() {
@@ -49,7 +50,7 @@ func recorded(m membership.Listed) dbfile.Member {
 	return dbfile.Member{ID: uint64(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.Learner}
 }
 
-// addRemoved records members as removed, unless the record already has a member at the same address.
+// addRemoved adds members to r.Removed. It skips a member if r already lists a member at the same address.
 func (r *MemberRecord) addRemoved(removed ...dbfile.Member) {
 	for _, m := range removed {
 		if !slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), r.hasAddress) {

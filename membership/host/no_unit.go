@@ -22,8 +22,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// CheckHasUnit refuses a host that has neither a unit nor a manifest of etcd. If the member was started by hand, the hint has the
-// commands that move it into a unit.
+// CheckHasUnit returns an error if the host has neither a systemd unit nor a static pod manifest for etcd. If the member
+// was started by hand, the error's hint lists the commands that restart the member under a new systemd unit.
 func CheckHasUnit(ctx context.Context, member datadir.Owner) error {
 	if setup := etcdflags.OfHost("/"); setup.Path != "" || setup.Unknown != nil {
 		return setup.Unknown
@@ -99,8 +99,9 @@ func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
 }
 
 var (
-	// bootstrapSetting matches the flags and variables that a member with data does not need. They include all of
-	// etcd's flags that can hold a secret. They also include --force-new-cluster, which would remove the other members.
+	// bootstrapSetting matches the flags and environment variables that a member no longer needs once it has data. Every
+	// etcd flag that can hold a secret is among them. So is --force-new-cluster, which would remove the other members if
+	// it were kept.
 	bootstrapSetting = regexp.MustCompile(`(?i)^(ETCD_)?(discovery($|.[^s])|initial.cluster.token|force.new.cluster)`)
 
 	// etcdVariable matches the names of the variables that configure etcd or its runtime.

@@ -97,8 +97,8 @@ func CheckPorts(flags []string) error {
 	return nil
 }
 
-// checkAddress returns an error if etcd could not listen at an IP address. A local route is enough, even if no
-// interface has the address.
+// checkAddress returns an error if etcd could not listen at an IP address. The address need not be assigned to a network
+// interface: listening also works if the kernel has a local route for the address.
 func checkAddress(address string) error {
 	return CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")})
 }

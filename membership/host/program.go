@@ -31,8 +31,9 @@ type Program struct {
 	// or "". The field is nil if no such check exists.
 	evidence func() string
 
-	// isConclusive means that evidence overrides the manager's report. Otherwise, the evidence may come from an
-	// unrelated Pod, and is used only while the manager does not answer.
+	// isConclusive means that the result of the evidence function overrides what kubelet or systemd reports. If
+	// isConclusive is false, the evidence function may have found an unrelated Pod. Its result then counts only while the
+	// program's manager does not answer.
 	isConclusive bool
 
 	// answers reports whether the program answers a client. It may be nil.
@@ -78,8 +79,9 @@ const (
 	// loses nothing, because its WAL has every acknowledged write.
 	etcdGrace = 10 * time.Second
 
-	// apiServerGrace is the time that an apiserver gets to shut down. It is short because an apiserver has no state,
-	// and without etcd it would use up any grace period.
+	// apiServerGrace is the time that an apiserver gets to shut down before it is killed. The time is short for two
+	// reasons. An apiserver has no state to save. And an apiserver whose etcd is down would use up the whole time, however
+	// long it is.
 	apiServerGrace = 2 * time.Second
 )
 
@@ -181,7 +183,7 @@ func (p *Program) HasProcess(ctx context.Context) bool {
 func (p *Program) hasEvidence() bool { return p.evidence != nil && p.evidence() != "" }
 
 // timeToSettle returns how long the program must run to count as started. The time is longer for an etcd container that
-// has not opened its db, because the runtime may still report the container as running after it has exited.
+// has not opened its db. Such an etcd may already have exited, although the container runtime still reports it as running.
 func (p *Program) timeToSettle(s state) time.Duration {
 	isContainer := !s.since.IsZero()
 	if isContainer && p.isConclusive && p.evidence() == "" {

@@ -25,9 +25,9 @@ var ErrStartsLater = errors.New("systemd will start etcd after this command exit
 type Service struct {
 	Control
 	Setup           *etcdflags.Setup // its Path is "" if the host has no manifest or unit yet
-	IsUnit          bool             // systemd runs etcd
+	IsUnit          bool             // another tool runs etcd, using the file that etcdha's --out flag writes
 	IsForeign       bool             // another tool runs etcd, from the file that --out writes
-	Guards          bool             // always guard a new member; see [Guarded]
+	Guards          bool             // always make a new member refuse to start without data; see [Guarded]
 	DataDir, WALDir string
 }
 
@@ -63,7 +63,8 @@ func (s *Service) Stop(ctx context.Context) error {
 	return s.Control.Stop(ctx, p)
 }
 
-// Start starts the etcd of a member that has its data. In the ExecStartPre= of its unit, the error is [ErrStartsLater].
+// Start starts the etcd of a member that has its data. If etcdha itself is running as the ExecStartPre= command of etcd's
+// unit, Start leaves the start to systemd and returns [ErrStartsLater].
 func (s *Service) Start(ctx context.Context) error {
 	if s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return cmp.Or(ReloadUnits(ctx), ErrStartsLater)
@@ -77,8 +78,10 @@ func (s *Service) IsAside() bool {
 	return s.Setup.Image != "" && filepath.Dir(s.Setup.Path) != staticpod.Dir
 }
 
-// StartNew starts the etcd of a newly added member. cluster has the form NAME=PEER-URL,... If etcd was guarded before,
-// it is guarded again once it has received its data.
+// StartNew starts the etcd of a newly added member. The parameter cluster has the form NAME=PEER-URL,...
+//
+// This host's etcd may have been guarded, that is, configured to refuse to start without data. If so, StartNew restores
+// that configuration once etcd has received its data.
 func (s *Service) StartNew(ctx context.Context, cluster string) error {
 	s.reread()
 	if s.Setup.Path != "" {
@@ -132,8 +135,9 @@ func isGuarded(s *etcdflags.Setup) bool {
 // NeedsGuard reports whether this host has an etcd that is not guarded, and that etcdha may change.
 func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil && !isGuarded(s) }
 
-// guardMarker returns the path of a marker file. If the file exists, etcd must be guarded after it joins; see
-// [Guarded]. The guard is off during the join, because etcd needs the list of the other members.
+// guardMarker returns the path of a marker file. The file is a reminder to guard etcd after it has joined, that is, to
+// make it refuse to start without data; see [Guarded]. etcd cannot be guarded during the join, because a guarded etcd's
+// flags omit the other members, and a joining etcd needs them.
 func (s *Service) guardMarker() string {
 	if s.IsUnit {
 		return "/etc/systemd/system/." + s.Setup.Name + "-was-guarded"
@@ -141,8 +145,9 @@ func (s *Service) guardMarker() string {
 	return staticpod.AsideDir + "/." + s.Setup.Name + "-was-guarded"
 }
 
-// GuardAgain restores the guard of a joining etcd as soon as its db lists the members. A static pod restarts for this
-// change, so call GuardAgain while the member is still a learner.
+// GuardAgain configures a joining etcd to refuse to start without data again; see [Guarded]. That setting is off during
+// the join. GuardAgain first waits until etcd's db lists the members. The new setting restarts a static pod, so call
+// GuardAgain while the member is still a learner.
 func (s *Service) GuardAgain(ctx context.Context) error {
 	if isDue := !s.IsForeign && HasContent(s.guardMarker()); !isDue || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return nil
@@ -182,9 +187,9 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 	return os.Remove(s.guardMarker())
 }
 
-// ownMember returns this etcd's entry in the member list of its own db, or nil until the entry has a name. etcd
-// publishes its name after it has applied the membership changes. etcd 3.5 may never write the name to the db, so for
-// that version the name is taken from the flags.
+// ownMember looks up this host's member in the member list of the local db. It returns nil until the member has a name
+// there. The name shows that etcd has applied the membership changes, because etcd publishes its name only afterward. etcd
+// 3.5 may never write the name to the db, so for that version ownMember takes the name from etcd's flags.
 func (s *Service) ownMember(ctx context.Context) *dbfile.Member {
 	owner, err := s.Files().Owner()
 	if err != nil {

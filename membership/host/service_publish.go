@@ -16,12 +16,13 @@ func publishTimeout(setup *etcdflags.Setup) time.Duration {
 	return 5*time.Second + 2*etcdflags.ElectionTimeout(setup.Value("election-timeout"))
 }
 
-// startLearner starts the etcd of a new member. If etcd has received its data but does not answer, it is restarted,
-// provided that a restart is quicker than waiting. With the default election timeout, waiting is always quicker.
+// startLearner starts the etcd of a new member. That etcd may stall after it has received its data. startLearner then
+// restarts etcd, if a restart is quicker than waiting for the stall to end. With the default election timeout, waiting is
+// always quicker.
 //
-// A starting etcd publishes its name with a raft request, and answers clients only after it has applied that request.
-// The raft snapshot that the leader sends often covers the request already. The learner then never applies the request,
-// and sends it again only after a timeout.
+// The stall arises as follows. A starting etcd publishes its name with a raft request, and answers clients only after it
+// has applied that request. Often, the leader sends a raft snapshot that already includes the request's effect. The
+// learner then never applies the request itself, and waits for a timeout before it sends the request again.
 func (s *Service) startLearner(ctx context.Context) error {
 	p := s.program()
 	_, isPod := p.manager.(*staticPod)
@@ -33,7 +34,8 @@ func (s *Service) startLearner(ctx context.Context) error {
 
 	hasData := func(ctx context.Context) bool { return s.ownMember(ctx) != nil }
 	first := *p
-	first.answers = hasData // the first start is complete once the data has arrived
+	// Count this first start as complete once etcd has received its data, even if etcd does not answer clients yet.
+	first.answers = hasData
 	if err := s.Control.Start(ctx, &first); err != nil {
 		return err
 	}
@@ -46,11 +48,11 @@ func (s *Service) startLearner(ctx context.Context) error {
 	return s.killAndStart(ctx, p)
 }
 
-// hangsWithData reports whether etcd has received its data but lets requests time out. It checks only while the process is
-// younger than the given window. A refused request does not count as a hang, because a learner on etcd 3.5 refuses this request
-// anyway.
+// hangsWithData reports whether etcd has received its data but lets a test request time out. It keeps testing only until
+// the etcd process has run for the duration window. A test request that etcd refuses does not count as a hang, because a
+// healthy learner on etcd 3.5 also refuses the request.
 func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Duration, hasData func(context.Context) bool) bool {
-	started, _ := p.manager.state(ctx) // on error, the zero start time skips the loop
+	started, _ := p.manager.state(ctx) // after an error, started.since is zero, so the loop does not run
 	for c.Now().Sub(started.since).Abs() < window {
 		hadData := hasData(ctx)
 		asked := c.Now()

@@ -87,8 +87,8 @@ func UnknownData(setup *etcdflags.Setup) error {
 	return fail.Usagef("%s does not specify the etcd data directory on this host: %v", cmp.Or(setup.Path, "the manifest"), setup.Unknown)
 }
 
-// CheckDisk returns an error if the disk for one of etcd's directories is missing or unreadable, so that the directory
-// is not mistaken for empty. dir may be "".
+// CheckDisk returns an error if the disk that should hold dir, one of etcd's directories, is missing or unreadable.
+// Without this check, the caller would mistake the directory for an empty one. If dir is "", CheckDisk returns nil.
 func CheckDisk(dir string) error {
 	if dir == "" {
 		return nil

@@ -52,7 +52,8 @@ func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err e
 		return s.active, nil // an earlier call may have been killed after moving the manifest
 	}
 
-	// The older manifest is kept as a hard link, because the move below replaces it.
+	// An earlier stop may have left a manifest at p.aside, which the move below would overwrite. Preserve that manifest
+	// with a hard link.
 	if err := os.Link(p.aside, fmt.Sprintf("%s.%d", p.aside, c.Now().UnixNano())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
@@ -201,7 +202,8 @@ func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, man
 	return fn(r, m, all)
 }
 
-// manifest returns the pod's manifest. If the file was deleted, it returns kubeadm's default names.
+// manifest reads the pod's manifest file. If the file was deleted, the result has the namespace, pod name and container
+// name that kubeadm uses by default.
 func (p *staticPod) manifest() manifest {
 	for _, path := range []string{p.inPlace, p.aside} {
 		if m, err := readManifest(path); err == nil {

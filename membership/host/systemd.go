@@ -63,14 +63,16 @@ func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
 		return false, err
 	}
 
-	if properties(ctx, string(u))["SubState"] == "auto-restart" { // skip the wait of RestartSec=
+	// If systemd is waiting out the unit's RestartSec= delay, start the unit at once.
+	if properties(ctx, string(u))["SubState"] == "auto-restart" {
 		return false, systemctl(ctx, "restart", "--no-block", string(u))
 	}
 	return false, nil
 }
 
-// allowSlowStart removes the unit's start timeout until the next boot. A new etcd notifies systemd only after it has
-// received its data, and systemd would kill it after 90 s. The etcdha command has its own time limit.
+// allowSlowStart removes the unit's start timeout until the next boot. A new etcd reports readiness to systemd only after
+// it has received its data. If that took longer than the default timeout of 90 s, systemd would kill etcd. The wait is
+// still limited, because the etcdha command has its own time limit.
 func allowSlowStart(unit string) error {
 	const dir = "/run/systemd/system/"
 	if _, err := os.Stat(dir); err != nil { // the directory exists only while systemd runs

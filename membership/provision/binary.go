@@ -159,8 +159,10 @@ func keepProgram(installed, running string) error {
 // linkAs atomically makes target a hard link to source. If target is a symbolic link, the link itself is replaced.
 func linkAs(source, target string) error {
 	temporary := target + pendingSuffix
-	_ = os.Remove(temporary)                    // a killed command may have left it behind
-	defer func() { _ = os.Remove(temporary) }() // rename does nothing if both names link to the same file
+	_ = os.Remove(temporary) // a killed command may have left the temporary link behind
+	// The rename below leaves the temporary link in place if target already links to the same file, so always remove the
+	// link.
+	defer func() { _ = os.Remove(temporary) }()
 
 	if err := os.Link(source, temporary); err != nil {
 		return err
@@ -178,8 +180,9 @@ func sameContent(a, b string) bool {
 	return err == nil && first == second
 }
 
-// checkValues validates the requested settings and any manually edited settings, by passing them to the binary of the running
-// etcd. It skips manually edited settings that etcd --help does not list.
+// checkValues validates settings by passing each of them to the binary of the running etcd. It checks the settings that
+// the change requests, and the settings that someone has edited by hand since etcd started. It skips a hand-edited setting
+// if "etcd --help" does not list it.
 func (c Change) checkValues(ctx context.Context, next []string) error {
 	pid := c.process()
 	help, _ := output(ctx, programOf(pid), "--help")

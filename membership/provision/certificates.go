@@ -123,8 +123,9 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	return x509.MarshalPKIXPublicKey(key.Public())
 }
 
-// keysOfCA returns the files on this host that are named like a CA key of kubeadm or cfssl. It searches the directories of the
-// given CA files, of kubeadm's etcd CA, and of the CA with which this host connects to etcd. It also follows symbolic links.
+// keysOfCA returns the files on this host that have the names that kubeadm or cfssl gives to a CA key. It searches the
+// directories that hold these CA certificates: the given caFiles, kubeadm's etcd CA, and the CA with which this host
+// connects to etcd. If a certificate is a symbolic link, it also searches next to the link's target.
 func keysOfCA(caFiles ...string) (keys []string) {
 	own, _ := host.OwnConnection()
 	for _, name := range append(caFiles, filepath.Join(host.CertificatesDir(), "etcd/ca.crt"), own.CACert) {
@@ -132,7 +133,8 @@ func keysOfCA(caFiles ...string) (keys []string) {
 			continue
 		}
 
-		target, _ := filepath.EvalSymlinks(name) // the host may have the key without the certificate
+		// Ignore the error if the certificate is missing. The CA's key may still be in the certificate's directory.
+		target, _ := filepath.EvalSymlinks(name)
 		for _, cert := range []string{name, cmp.Or(target, name)} {
 			keys = slices.Concat(keys, host.KeysOfCA(cert), host.KeysOfCA(filepath.Join(filepath.Dir(cert), "ca")))
 		}

@@ -43,7 +43,8 @@ type Change struct {
 	// holds the options that define the change.
 	Line, Flags string
 
-	// IsUneven means that the members had different values before the change. Each member then needs its own revert command.
+	// IsUneven means that the changed settings had different values on different members before the change. Reverting the
+	// change then takes a separate command for each member.
 	IsUneven bool
 }
 
@@ -84,8 +85,9 @@ func (c Change) edit() (next *etcdflags.Setup, edits map[string]string, err erro
 	return next, next.EditsSince(setup), nil
 }
 
-// isApplied reports whether the files contain the change and etcd is running with it. For a plain restart or a certificate
-// renewal, the settings do not change, so it relies on the given change record.
+// isApplied reports whether the files contain the change and etcd is running with those files. A plain restart or a
+// certificate renewal changes no setting that could be compared. In those two cases, isApplied also consults n, the host's
+// record of the change.
 func (c Change) isApplied(n changeRecord, now time.Time) bool {
 	next, edits, err := c.edit()
 	pid := c.process()
@@ -156,7 +158,9 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 		p.ServesAPI = host.APIServerReady(ctx, f) == nil
 	}
 
-	if version == "" || p.IsApplied { // only a running etcd can validate the settings in advance
+	// Skip the validation of the settings if the change is already applied, or if etcd is not running. The validation
+	// needs a running etcd.
+	if version == "" || p.IsApplied {
 		return p, nil
 	}
 	if err := c.checkValues(ctx, next.Flags); err != nil {
@@ -240,8 +244,9 @@ func (c Change) install(n changeRecord, edits map[string]string, program string)
 	replaces := c.Upgrades && c.Image == ""
 	if replaces && n.Program == "" {
 		n.Program = program
-		// In a rollback, the staged binary is the one that the upgrade has saved. Do not overwrite the saved binary in that case, so
-		// that the rollback command can be repeated.
+		// Save the current binary, unless this change undoes an earlier upgrade. In that case, the binary to install is
+		// the one that the upgrade saved. Overwriting that saved binary would make it impossible to repeat the undo
+		// command.
 		if !sameContent(localEtcd().StagedProgram(), oldProgram(program)) {
 			err = keepProgram(program, programOf(n.Etcd))
 		}

@@ -25,12 +25,12 @@ type changeRecord struct {
 	Program    string            // the binary that was replaced, or ""
 	Version    string            // the etcd version before the change
 	Etcd       int               // the pid of etcd before the change
-	Apiserver  string            // the kube-apiserver process before the change
+	Apiserver  string            // identifies the kube-apiserver process that ran before the change
 	NeedsReady bool              // the apiserver must become ready after the change
 }
 
-// recordTTL is how long a repeated command skips a restart that has already finished. After this time, the command is
-// treated as a new request.
+// recordTTL is how long the record of a finished restart stays valid. If the user repeats the command within this time,
+// the host is not restarted again. After this time, the same command counts as a new request.
 const recordTTL = time.Hour
 
 // id identifies the change. A repeated command yields the same id.
@@ -42,8 +42,9 @@ func (c Change) id() string {
 	return fmt.Sprint(c.Settings, len(c.Certificates) > 0, sum)
 }
 
-// readRecord returns the stored record of this change, or a zero record. It ignores a record that belongs to another
-// member. It accepts the record of a different change only if that change has left etcd down.
+// readRecord returns the record of this change that is stored on the host, or a zero record if there is none. It ignores a
+// stored record that belongs to another member. It also ignores the record of a different change, unless that change was
+// interrupted and has left etcd down.
 func (c Change) readRecord() (n changeRecord) {
 	data, _ := textfile.Read(recordFile) // the file is usually missing
 	if json.Unmarshal(data, &n) != nil || n.Member != c.Member {
@@ -76,7 +77,9 @@ func (c Change) revertCommand() string {
 	case c.Image != "":
 		return c.Line + " --etcd " + text.Quote(setup.Image)
 	case c.Upgrades:
-		_, line, _ := strings.Cut(c.Line, ": ") // only this host is known to have the old binary
+		// Replace the "run on HOST:" prefix of the command with this host, because only this host is known to have the old
+		// binary.
+		_, line, _ := strings.Cut(c.Line, ": ")
 		return "run on " + hostname + ": " + line + " --etcd " + text.Quote(oldProgram(setup.Program()))
 	case len(c.Settings) == 0:
 		return ""

@@ -12,14 +12,16 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Ports is the request for [Connect]. In each inner list, at least one URL must be reachable.
+// Ports is the request for [Connect]: the URLs that a host must be able to reach. Each field is a list of groups of URLs.
+// The host must reach at least one URL of every group.
 type Ports struct {
 	Open [][]string // URLs at which etcd already listens
 	New  [][]string // URLs at which etcd will listen
 }
 
-// connect checks that no firewall blocks this host from the given ports. Nothing listens at [Ports.New] yet, so a refused
-// connection counts as success there. A firewall that refuses connections to these ports therefore goes undetected.
+// connect checks that no firewall keeps this host from reaching the URLs in p. Nothing listens at the URLs in [Ports.New]
+// yet, so a refused connection counts as success for them. As a consequence, connect misses a firewall that actively
+// refuses connections to those URLs.
 func (*Local) connect(ctx context.Context, p Ports) (_ None, err error) {
 	for i, urls := range append(p.Open, p.New...) {
 		isNew := i >= len(p.Open)

@@ -87,7 +87,8 @@ func (e Entry) editInPlace(suffix string) error {
 	}
 
 	original := e.Path + originalSuffix
-	if dir := path.Dir(e.Path); dir == staticpod.Dir { // kubelet would run a copy in this directory as a pod
+	// Save the copy of a manifest outside kubelet's manifest directory. Inside it, kubelet would run the copy as a pod.
+	if dir := path.Dir(e.Path); dir == staticpod.Dir {
 		original = path.Join(path.Dir(dir), path.Base(original))
 	}
 
@@ -100,8 +101,9 @@ func (e Entry) editInPlace(suffix string) error {
 	return host.WriteFile(e.Path, string(e.Content))
 }
 
-// replace writes a file, and saves the host's original for [Local.restoreOriginals]. If an earlier command has written the file
-// with other content, that file is set aside under a name with the given suffix.
+// replace writes a file. The first time, it saves the host's original file for [Local.restoreOriginals]. If an earlier
+// command has already written the file and the file's content differs from the new content, replace first renames the file
+// by appending suffix.
 func (e Entry) replace(suffix string) error {
 	list := writtenFiles()
 	existing, _ := textfile.Read(e.Path) // the file may be missing

@@ -138,8 +138,8 @@ func checkDiskSpace(ctx context.Context, dir string, dbSize int64) error {
 	return diskspace.Check(diskspace.With(ctx, diskspace.Urgent), dir, need, "free up space on that host")
 }
 
-// checkFiles returns an error if this host has the CA of another cluster, or lacks a key file for --auth-token. etcdha
-// does not copy that key.
+// checkFiles returns an error in two cases: a CA file on this host belongs to another cluster, or a key file that
+// --auth-token names is missing. The user must supply that key file, because etcdha does not copy it.
 func (m Member) checkFiles() error {
 	for name, wanted := range m.Shared {
 		existing, _ := publicPart(name) // a missing file is written later
@@ -247,11 +247,14 @@ func (m Member) installProgram(ctx context.Context, suffix string) error {
 		program := Entry{Path: m.Binary, Content: data, Mode: withinMode(0o755, old.Mode())}
 		program.IsOfGroup = program.Mode&othersRead == 0 && !m.isRoot() // the etcd user must be able to run the binary
 		err = m.create(ctx, []Entry{program}, suffix)
-	default: // a new binary stays after a rollback, so the next attempt needs no copy
+	// This host has no etcd binary yet. The binary written here is not removed if the addition of the member is undone, so
+	// a later attempt need not send the binary to this host again.
+	default:
 		err = writeFile(m.Binary, data, 0o755)
 	}
 
-	// Remove the copy even after a failure. The next attempt sends the binary again.
+	// Remove the temporary copy of the etcd binary, even if installing it has failed. The next attempt sends a new copy to
+	// this host.
 	removeErr := os.Remove(PendingProgram)
 	return cmp.Or(err, removeErr)
 }
@@ -276,9 +279,9 @@ func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 	return None{}, s.StartNew(ctx, launch.Cluster)
 }
 
-// retire keeps a stopped etcd from starting again by renaming its unit or manifest. A unit that belongs to a package is not
-// renamed, but configured so that etcd cannot bootstrap a new cluster. If isRollback is set, retire restores the files that the
-// host had before [Install].
+// retire keeps a stopped etcd from starting again, by renaming its unit or manifest. If the unit belongs to a system
+// package, retire leaves it in place, and configures etcd so that it cannot bootstrap a new cluster. If isRollback is set,
+// retire does neither, and instead restores the files that the host had before [Install].
 func (l *Local) retire(ctx context.Context, isRollback bool) (_ None, err error) {
 	setup := etcdflags.OfHost("/")
 	switch {

@@ -165,7 +165,8 @@ type Member struct {
 	Shared       map[string][]byte // CAs and revocation lists, by path
 	DBSize       int64             // in bytes
 
-	// Replaces lists the members whose data is allowed to be on the host, including the new member itself.
+	// Replaces lists the members whose old data may be found on the host without causing an error. The list includes the
+	// new member itself.
 	Replaces []datadir.Owner
 }
 
@@ -185,8 +186,8 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 			urls = "initial-advertise-peer-urls"
 		}
 		if len(m.Public[ca]) == 0 && verify(m.Public[kind], m.Public["peer-trusted-ca-file"], x509.ExtKeyUsageAny) == nil {
-			// An etcd that does not require client certificates may have no client CA. Use the peer CA instead, which has signed this
-			// certificate.
+			// The existing member may have no client CA, if its etcd does not require client certificates. The peer CA has
+			// signed this certificate, so use the peer CA instead.
 			ca = "peer-trusted-ca-file"
 		}
 

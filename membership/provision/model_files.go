@@ -96,7 +96,9 @@ func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 
 	for _, e := range etcd.entriesOf(slices.Concat(certificates, programs)) {
 		if isFile(e) && e.Mode&othersRead == 0 && !slices.Contains(keys, e.Path) {
-			e.IsOfUser = e.IsOfUser || !e.IsOfGroup // etcd may have access through an ACL, and ACLs are not copied
+			// If neither etcd's user nor its group owns the file, etcd may be reading it through an ACL. ACLs are not
+			// copied, so make etcd's user the owner of the copy.
+			e.IsOfUser = e.IsOfUser || !e.IsOfGroup
 			m.Setup.Restricted = append(m.Setup.Restricted, e)
 		}
 	}

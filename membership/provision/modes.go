@@ -19,8 +19,8 @@ const (
 // withinMode clears the group and other permission bits of mode that are not set in limit.
 func withinMode(mode, limit fs.FileMode) fs.FileMode { return mode &^ (0o077 &^ limit) }
 
-// narrow restricts the entry's mode to limit. If the mode changes and etcd opens the entry, the etcd user becomes the
-// owner, so that etcd keeps its access.
+// narrow clears the group and other permission bits of the entry that are not set in limit. That could lock etcd out of a
+// file that it opens. So if the mode of such a file changes, narrow makes the etcd user its owner.
 func (e *Entry) narrow(limit fs.FileMode, isOpenedByEtcd bool) {
 	mode := withinMode(e.Mode, limit)
 	if mode != e.Mode && isOpenedByEtcd {

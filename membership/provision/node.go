@@ -102,7 +102,8 @@ func clusterConfiguration(ctx context.Context) (string, error) {
 type Invitation struct{ Token, CAHash, CertificateKey string }
 
 func (*Local) invite(ctx context.Context, _ None) (i Invitation, _ error) {
-	// Without the configuration, kubeadm would look for the certificates in its default directory.
+	// Pass the cluster's configuration to kubeadm in a file. Without it, kubeadm would look for the certificates in its
+	// default directory.
 	const config = "cluster.yaml" // relative to the step's working directory
 	text, err := clusterConfiguration(ctx)
 	if err != nil {

@@ -20,11 +20,12 @@ const guardPatch = "etcd!guard+json.json"
 
 func joinPatches() string { return joinConfig + ".d" }
 
-// guardFirstStart adds a kubeadm patch that keeps the new etcd from ever bootstrapping a new cluster, and returns the patch
-// directory for kubeadm. Adding this guard after the first start would restart etcd and the apiserver.
+// guardFirstStart adds a kubeadm patch that keeps the new etcd from ever bootstrapping a new cluster. It returns the patch
+// directory to pass to kubeadm. The patch is added before etcd first starts, because adding it later would restart etcd
+// and the apiserver.
 //
-// An etcd with this guard starts only if its WAL exists. If the WAL's location is uncertain, no patch is added, and the guard
-// must be added later.
+// A patched etcd starts only if its WAL exists, so the WAL has to be created in advance. If the WAL's location is
+// uncertain, guardFirstStart adds no patch, and etcd must get this protection after it has started.
 func (j Join) guardFirstStart() (patches string, _ error) {
 	names, _ := filepath.Glob(kubeadm.Patches + "/*")
 	files := make(map[string][]byte)

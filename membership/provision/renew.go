@@ -107,8 +107,9 @@ func (*Local) renew(_ context.Context, all []*Renewable) (None, error) {
 	return None{}, nil
 }
 
-// checkConnections tests the installed certificate on new connections. etcd must present a member certificate at its
-// URLs, and must accept a client certificate at endpoint.
+// checkConnections tests the installed certificate by opening new connections. For a member's certificate, it checks that
+// etcd presents the certificate at the member's URLs. For a client certificate, it checks that the etcd at endpoint
+// accepts the certificate.
 func (c *Renewable) checkConnections(ctx context.Context, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()

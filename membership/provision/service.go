@@ -22,7 +22,7 @@ func (l *Local) setEndpoints(_ context.Context, e Endpoints) (hasChanged bool, _
 
 // firstBackedUp returns the first of the named files that this host's backups include, or "".
 func (s Service) firstBackedUp(names []string) string {
-	kept, _, _ := host.KeptFiles(s.Files) // the running service reports this error
+	kept, _, _ := host.KeptFiles(s.Files) // ignore the error: the etcdha service reports it when it runs
 	for _, name := range names {
 		if slices.Contains(kept, name) {
 			return name

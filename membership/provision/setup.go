@@ -116,7 +116,9 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 // isIdle reports whether this host has an empty standalone etcd, which can be stopped for the new member. It returns an
 // error if the standalone etcd has keys.
 func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
-	if own.Path == "" || localEtcd().IsForCluster() { // an earlier attempt may have written a cluster setup
+	// The host has no standalone etcd if it has no etcd at all, or if its etcd is configured for a cluster. An earlier
+	// attempt to add the member may have written that configuration.
+	if own.Path == "" || localEtcd().IsForCluster() {
 		return false, nil
 	}
 	if _, _, err := host.Directories(own); err != nil {
@@ -145,8 +147,9 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 	return true, nil
 }
 
-// overlay returns this host's setup as it would be after copying the existing member's files to this host. A unit that a package
-// has installed on this host stays in use if that unit reads the copied files.
+// overlay returns the etcd setup that this host would have after the existing member's files were copied here. A package
+// may have installed its own etcd unit on this host. The result keeps that unit, provided that the unit reads the copied
+// files.
 func (n Newcomer) overlay() *etcdflags.Setup {
 	m := n.Model.Setup
 	texts := make(map[string]string)
@@ -168,9 +171,9 @@ var unitPaths = regexp.MustCompile(`(?m)^(WorkingDirectory|ReadWritePaths|Standa
 // helperLines matches the commands that a unit runs before or after etcd, such as a chown of the data directory.
 var helperLines = regexp.MustCompile(`(?m)^Exec(StartPre|StartPost|StopPost)=.*`)
 
-// withOwnNames adapts the text of a file that is copied from an existing member. It replaces that member's names with the new
-// member's names in the paths of a unit, and in variables such as THIS_IP. It does not change etcd's flags; see
-// [Newcomer.settings].
+// withOwnNames adapts the text of a file that is copied from an existing member. It replaces that member's names with the
+// new member's names in two places: in the paths that a systemd unit mentions, and in variables such as THIS_IP. etcd's
+// flags are adapted separately, by [Newcomer.settings].
 func (n Newcomer) withOwnNames(text string) string {
 	text = unitPaths.ReplaceAllStringFunc(text, func(line string) string {
 		return regexp.MustCompile(`/\S+`).ReplaceAllStringFunc(line, n.ownPath)

@@ -59,7 +59,9 @@ func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p
 // directoriesOfModel returns the directories and logs that the new member needs, with the paths of this host. Parents come first.
 func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all []Entry) {
 	for _, e := range n.Model.Setup.Directories {
-		if setup.Image == "" { // a pod's volume paths are not renamed
+		// Under systemd, replace the existing member's name in the path with the new member's name. For a static pod, the
+		// paths of the volumes stay as they are.
+		if setup.Image == "" {
 			e.Path = n.ownPath(e.Path)
 		}
 		all = append(all, e)
@@ -92,8 +94,8 @@ func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, existing fs.Fil
 	}
 }
 
-// mayLackAccess reports whether the etcd user may have less access to an existing directory than on the host whose setup is
-// copied.
+// mayLackAccess reports whether the etcd user may lack access to a directory that already exists on this host. The entry e
+// describes the same directory on the existing member's host, and so the access that etcd needs.
 func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, existing fs.FileInfo) bool {
 	user, group := ownersOf(ctx, existing)
 	if n.Model.User == "" || user == n.Model.User {

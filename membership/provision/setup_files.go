@@ -21,7 +21,8 @@ func isSharedHostFile(name string) bool {
 // pathOf returns the path on the new host for a file that is copied from the existing member.
 func (n Newcomer) pathOf(e Entry) string {
 	m := n.Model.Setup
-	unit := path.Join(path.Dir(host.UnitFile), path.Base(m.Path)) // never write to a directory that packages own
+	// The unit always goes to the directory for local units, never to a directory that belongs to system packages.
+	unit := path.Join(path.Dir(host.UnitFile), path.Base(m.Path))
 
 	switch {
 	case systemdunit.IsSharedDropIn(e.Path): // apply the drop-in only to etcd, not to other services
@@ -49,7 +50,9 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 		}
 
 		var e Entry
-		isEditedInPlace := n.KeepsOwn || path.Dir(name) == staticpod.Dir // kubelet would run a renamed old manifest as a second pod
+		// A file is normally replaced, and the old file is renamed. A manifest is edited in place instead, because kubelet
+		// would run the renamed old manifest as a second pod.
+		isEditedInPlace := n.KeepsOwn || path.Dir(name) == staticpod.Dir
 		if !isEditedInPlace {
 			e = n.originalOf(name)
 		}

@@ -50,7 +50,9 @@ func isSameSetting(name, a, b string) bool {
 func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want map[string]string, warnings []string, _ error) {
 	want = etcdflags.Map(n.Model.Setup.Flags)
 	have := etcdflags.Map(setup.Flags)
-	if len(want) == 0 { // the files were generated for the new member, not copied
+	// If the existing member's files could not be copied, there are no copied flags. The new member's files were generated
+	// instead, so start from their flags.
+	if len(want) == 0 {
 		want = maps.Clone(have)
 	}
 	for name := range have {
@@ -150,9 +152,11 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 	return own, unmatched
 }
 
-// ownHost translates a name or address of the existing member, whose setup is copied, to this host's equivalent. It returns "" if
-// there is none. A name that belongs to one host becomes an IP address, because etcd cannot listen on a name. The result can be a
-// name if isAdvertised is set.
+// ownHost takes a name or address of the existing member whose setup is copied, and returns the equivalent for this host.
+// It returns "" if there is no equivalent.
+//
+// A host name that refers to one machine normally becomes an IP address, because etcd cannot listen on a name. If
+// isAdvertised is set, the result is only advertised and not listened on, so it may be a name.
 func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
 	peer := hostOf(n.PeerURLs)
 	isAny := net.ParseIP(old).IsUnspecified()

@@ -42,7 +42,8 @@ func whyUnmet(ctx context.Context, setting, unit string) string {
 	mustBeActive := setting == "Requisite" || path.Ext(unit) == ".device" // systemd does not start such dependencies
 
 	switch {
-	// The root mount and root slice always exist. Only systemd can expand a name that contains a % specifier.
+	// Accept two kinds of units unchecked. A name that begins with "-" is the root mount or the root slice, which always
+	// exist. A name with a % specifier cannot be looked up, because only systemd can expand it.
 	case strings.HasPrefix(unit, "-"), strings.Contains(unit, "%"):
 		return ""
 	case host.IsUnavailable(ctx, unit):

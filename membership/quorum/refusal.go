@@ -68,7 +68,8 @@ func (r *Refusal) describeReason() string {
 	switch r.Reason {
 	case NoQuorum:
 		c := r.State.Count()
-		// The members may still have a leader and a quorum that the observer cannot see.
+		// If no leader and no voter responds, do not claim that quorum is lost. The cluster may have a leader and a quorum
+		// that this process cannot reach.
 		if r.State.Leader == 0 && c.Able+c.Corrupt == 0 {
 			return fmt.Sprintf("no leader is responding, so the state of the %s is unknown (quorum is %d)", plural(c.Voters, "voter"),
 				c.Quorum())

@@ -93,19 +93,18 @@ func During(s State, step Step) Count {
 	return before
 }
 
-// NeedsLock reports whether the step needs the membership lock. Such a step is safe only if nobody else changes the
-// membership between the observation s and the moment when the step takes effect.
+// NeedsLock reports whether the step needs the membership lock, which lets only one operator change the members at a time.
+// A step needs the lock if it removes or endangers a member that another operator may rely on. Such a step is safe only if
+// nobody else changes the membership between the observation s and the moment when the step takes effect. While another
+// operator could hold the lock, no operator may act without it, because that could make the holder's step unsafe.
 //
 // A step that takes no healthy member away needs no lock. Several operators can take such steps concurrently, even with
 // outdated observations. The cluster's fault tolerance is then the lowest value that [During] returns for any of the
 // steps.
 //
-// A step needs the lock if it removes or endangers a member that another operator may rely on. For the same reason, no
-// operator may act without the lock while another operator could hold it.
-//
-// During a NOSPACE or CORRUPT alarm, etcd grants no leases, so nobody can hold the lock. A corrupt member is then
-// removed without the lock, even if the quorum still depends on its vote. In this case, a second operator with an
-// outdated observation can remove one voter too many.
+// During a NOSPACE or CORRUPT alarm, etcd grants no leases, so nobody can hold the lock. A corrupt member is then removed
+// without the lock, even if the quorum still depends on its vote. In this case, a second operator with an outdated
+// observation can remove one voter too many.
 func (s State) NeedsLock(step Step) bool {
 	switch step.Kind {
 	case AddLearner, Promote, MoveLeader, Heal:

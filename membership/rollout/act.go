@@ -86,7 +86,7 @@ func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
 func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 	i := slices.IndexFunc(r.journal.Arrivals, func(a *arrival) bool { return slices.Contains(event.Member.PeerURLs, a.PeerURLs[0]) })
 	if i < 0 || !r.journal.Arrivals[i].isPending {
-		return nil // the member was running a moment ago
+		return nil // nothing to start: the member's etcd was already running a moment ago
 	}
 	a := r.journal.Arrivals[i]
 	a.isPending = false
@@ -120,12 +120,13 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 	return err
 }
 
-// Lost records which of the members to be removed are down. The executor calls it. No client depends on these members,
-// so the hosts are updated only at the end of the change.
+// Lost records which of the members to be removed are down. [membership.Executor] calls Lost. No client depends on a
+// member that is down, so updating the hosts' lists of etcd servers can wait until the end of the change.
 func (r *Rollout) Lost(members []quorum.ID) { r.lost = members }
 
-// Withdraw implements [membership.Apiservers]. It also gives the hosts their final settings. That is possible here,
-// because a plan removes healthy members last.
+// Withdraw implements [membership.Apiservers]: it makes the apiservers stop using the members that are about to be
+// removed. It also gives the hosts the settings that they will have after the whole change. Those settings are already
+// known at this point, because the removal of healthy members comes last in a plan.
 func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []membership.Listed) error {
 	withdraw := func() error {
 		if r.Apiservers == nil {
@@ -161,7 +162,8 @@ func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []memb
 		r.withdrawn = append(r.withdrawn, m.ID)
 	}
 	if err := r.updateHosts(ctx, isUsed); err != nil {
-		return fail.As(fail.ErrUnsafe, err) // the executor does not retry after ErrUnsafe
+		// Mark the error as ErrUnsafe, so that [membership.Executor] does not retry.
+		return fail.As(fail.ErrUnsafe, err)
 	}
 
 	return withdraw()
@@ -175,8 +177,9 @@ func (r *Rollout) Readmit(ctx context.Context, ids []quorum.ID) error {
 	return r.Apiservers.Readmit(ctx, ids)
 }
 
-// updateHosts points the apiservers and the etcdha service at the remaining voters. It also drains the leaving nodes
-// and stops their services. If includeStacked is set, stacked apiservers confirm their server lists too.
+// updateHosts points the apiservers and the etcdha service at the remaining voters. It also drains the leaving nodes and
+// stops their etcdha services. A stacked apiserver uses only the etcd on its own host, and is normally skipped. If
+// includeStacked is set, stacked apiservers also confirm their lists of etcd servers.
 func (r *Rollout) updateHosts(ctx context.Context, includeStacked bool) error {
 	if err := r.awaitNodes(ctx); err != nil {
 		return err
@@ -214,7 +217,9 @@ func (r *Rollout) voters() (urls []string) {
 // Finish completes the work on the hosts after the last membership step. It returns the tasks that are left for the user.
 func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (left []string, _ error) {
 	r.seen = seen
-	r.RecordMembers(ctx, seen) // kubeadm or an interrupted command may have taken the last step
+	// Record the members once more. The last membership step may have been taken by kubeadm or by an interrupted command,
+	// and so may not be recorded yet.
+	r.RecordMembers(ctx, seen)
 
 	if err := r.updateHosts(ctx, false); err != nil {
 		return nil, err
@@ -228,7 +233,9 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 
 	hasNewNode := slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.IsNode && !a.IsKept })
 	for _, h := range r.staying {
-		if hasNewNode && h.Etcd.NeedsGuard && r.arrivalAt(h) == nil { // with the new node, the cluster tolerates a restart
+		// Suggest "etcdha member guard" for the existing members now. That command restarts etcd, and the new node lets
+		// the cluster tolerate such a restart.
+		if hasNewNode && h.Etcd.NeedsGuard && r.arrivalAt(h) == nil {
 			r.leaveToUser("on %s: etcdha member guard", h)
 		}
 	}
@@ -252,8 +259,9 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	return r.userTasks, r.writeJournal(ctx)
 }
 
-// guardArrival runs "etcdha member guard" for a new member, unless its etcd already refuses to start without data. It
-// always runs the command on a new node, because kubeadm's configuration also needs the guard.
+// guardArrival runs "etcdha member guard" for a new member, which makes the member's etcd refuse to start without data. It
+// skips an etcd that already refuses. On a new control-plane node it never skips the command, because the command must
+// also add the setting to kubeadm's configuration.
 func (r *Rollout) guardArrival(ctx context.Context, a *arrival) error {
 	isNewNode := a.IsNode && !a.IsKept
 	if isNewNode {
@@ -265,7 +273,8 @@ func (r *Rollout) guardArrival(ctx context.Context, a *arrival) error {
 	}
 
 	r.Progress.Doing(stageGuard.of(a.Name))
-	// The guard needs a restart, which may be refused, for example in a cluster of two voters.
+	// A failure only leaves a task for the user. "etcdha member guard" has to restart etcd, and may refuse to do so, for
+	// example in a cluster of two voters.
 	if _, err := a.host.command(ctx, "etcdha", "member", "guard", "--yes"); err != nil {
 		r.Progress.Done(err.Error())
 		r.leaveToUser("on %s: etcdha member guard", a.host)
@@ -361,8 +370,9 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 	return err
 }
 
-// reportKeptSetup informs the user about a unit or manifest that remains on a host after a canceled change. The file is
-// kept because it may predate the change: journals from release 7ea32ac5 do not record who wrote it.
+// reportKeptSetup tells the user that an etcd unit or manifest remains on a host after a canceled change. etcdha does not
+// remove the file, because the file may have existed before the change. etcdha cannot always know: an earlier version
+// (commit 7ea32ac5) did not record in the change's journal whether etcdha wrote the file.
 func (r *Rollout) reportKeptSetup(h *machine) {
 	if h.Etcd.File != "" {
 		r.leaveToUser("%s keeps %s and its certificates: delete them unless you need them", h, h.Etcd.File)

@@ -33,8 +33,8 @@ func (m *model) hasAutoTLS() bool {
 		slices.ContainsFunc(m.member.ClientURLs, func(url string) bool { return strings.HasPrefix(url, "https:") })
 }
 
-// findModel chooses the voter whose setup is copied to new members. It prefers the highest quota, then a voter that
-// stays in the cluster, and then the leader.
+// findModel chooses the voter whose setup is copied to new members. It prefers the voter with the highest db size quota.
+// Among equals, it prefers a voter that stays in the cluster, and after that the leader.
 func (r *Rollout) findModel(ctx context.Context) (err error) {
 	var candidates []*model
 	for _, m := range r.seen.Listed() {
@@ -156,8 +156,9 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	return nil
 }
 
-// planClone plans to stop an etcd that is configured for another host's address, as on a cloned machine. It returns an
-// error if that etcd has unrelated data. Such an etcd may be in use, with an address that NAT maps to this host.
+// planClone handles a new host whose etcd is configured for another host's address, as happens on a cloned machine. It
+// plans to stop that etcd. If that etcd has unrelated data, planClone returns an error instead. The host may then not be a
+// clone at all: its etcd may be in use, behind a NAT that maps the configured address to the host.
 func (a *arrival) planClone(ctx context.Context, w *Work) error {
 	h := a.host
 	a.isClone = h.Etcd.IsForCluster() && !h.hasOwnSetup(ctx)
@@ -170,7 +171,8 @@ func (a *arrival) planClone(ctx context.Context, w *Work) error {
 		return fail.WithHint(fail.Unsafef("%s has the data of another etcd, which is set up for %s", h, other),
 			"if that host is a clone, or you no longer need its etcd, run there: etcdha host set-aside")
 	}
-	if h.Etcd.File == etcdflags.Manifest { // kubelet would start the corrected manifest before the member is added
+	// Refuse a static pod. As soon as etcdha corrected its manifest, kubelet would start etcd, before the member is added.
+	if h.Etcd.File == etcdflags.Manifest {
 		return fail.WithHint(fail.Unsafef("the kubelet of %s runs an etcd that is set up for %s", h, other),
 			"move %s out of its directory on that host", h.Etcd.File)
 	}

@@ -30,8 +30,9 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 			continue
 		}
 
-		// Find an address to suggest. If all URLs of the member are on loopback, this process runs on the member's
-		// host, so use the local address that routes to h.
+		// Find a routable address to suggest for the member. If the member has only loopback URLs, this process must be
+		// running on the member's host. In that case, suggest the source address with which this process reaches the new
+		// host h.
 		known := withoutLoopback(slices.Concat(m.PeerURLs, m.ClientURLs))
 		for _, address := range h.Addresses {
 			if len(known) == 0 && net.ParseIP(address).IsGlobalUnicast() {

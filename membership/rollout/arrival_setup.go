@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// planSetup plans to copy the model member's files to a new host. A host that has its own unit or manifest keeps it, as
-// with "etcdha member join".
+// planSetup plans to copy the files of an existing member, r.model, to a new host. If the new host already has an etcd
+// unit or manifest, the host keeps that file, as it does with "etcdha member join".
 func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	h := a.host
 	m := r.model

@@ -158,8 +158,9 @@ func (r *Rollout) reachDepartures(ctx context.Context) error {
 	return nil
 }
 
-// checkPrepared examines the hosts that an earlier change meant to add but never added. It drops a host from the
-// journal if there is nothing to undo. It also drops unreachable hosts, so that they do not block this change.
+// checkPrepared examines the hosts that an earlier command prepared for a new member that never joined. The journal (the
+// record of the unfinished change) lists these hosts for cleanup. checkPrepared drops a host from the journal if the host
+// needs no cleanup. It also drops unreachable hosts, so that they do not block the current change.
 func (r *Rollout) checkPrepared(_ context.Context, _ *Work) error {
 	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool {
 		if d.ID == 0 && d.host == nil {
@@ -221,7 +222,9 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 func (r *Rollout) checkCAKey() {
 	holders := slices.DeleteFunc(slices.Clone(r.hosts), func(h *machine) bool { return len(h.CAKeys) == 0 })
 	stays := func(h *machine) bool { return r.departureFrom(h) == nil || r.arrivalAt(h) != nil }
-	if len(holders) > 0 && !r.WholeNodes && !slices.ContainsFunc(holders, stays) { // kubeadm copies the key to every node
+	// No reminder is needed if the change adds or removes whole control-plane nodes, because kubeadm copies the CA's key
+	// to every such node.
+	if len(holders) > 0 && !r.WholeNodes && !slices.ContainsFunc(holders, stays) {
 		r.leaveToUser("keep %s of %s: no other member has the key of the CA", holders[0].CAKeys[0], holders[0])
 	}
 }
@@ -239,7 +242,8 @@ func (r *Rollout) ownsHostEtcd(d *departure) bool {
 	e := d.host.Etcd
 	hasData := e.Owner != (datadir.Owner{})
 
-	// The host was only prepared. It may still have the data of a learner that was removed because it did not start in time.
+	// An ID of 0 means that the host was prepared for a new member, which is not in the cluster. The host may still have
+	// the data of that member, if the member was added as a learner and then removed because it did not start in time.
 	if d.ID == 0 {
 		isOfLearner := e.Owner.Cluster == r.seen.ClusterID && r.seen.Member(quorum.ID(e.Owner.Member)) == nil
 		if !d.IsSetUp || hasData && !isOfLearner {

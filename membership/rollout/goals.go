@@ -23,7 +23,9 @@ func (r *Rollout) Add(ctx context.Context, arguments, peerURLs []string) (member
 	for _, argument := range arguments {
 		d := r.Session.Parse(argument)
 		isKept := func(other *departure) bool { return other.isCalled(d.Host) && r.seen.Member(other.ID) != nil }
-		if i := slices.IndexFunc(r.journal.Departures, isKept); i >= 0 { // cancel the removal without a login: the host may be down
+		// If an interrupted command was removing this host's member, adding the host just cancels that removal. Do not log
+		// in, because the host may be down.
+		if i := slices.IndexFunc(r.journal.Departures, isKept); i >= 0 {
 			r.destinations[r.journal.Departures[i].Name] = d
 			continue
 		}
@@ -80,7 +82,8 @@ func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
 	case h != nil && h.Etcd.Owner.Cluster == r.seen.ClusterID:
 		at.ID = quorum.ID(h.Etcd.Owner.Member)
 
-		// A replacement member may have taken over this host's former name and address.
+		// Use the member name from this host's settings only if no current member has that name. A replacement member may
+		// have taken over this host's former name and address.
 		if _, err := r.seen.Named(h.setting("name")); err != nil {
 			at.Name = cmp.Or(h.setting("name"), at.Name)
 		}

@@ -33,8 +33,8 @@ type machine struct {
 	*remote.Machine
 	rollout *Rollout
 
-	// clockOffset is how far the host's clock is ahead of the local clock, or negative if it is behind. Of the offsets
-	// that the measurement allows, it is the closest to zero.
+	// clockOffset is how far the host's clock is ahead of the local clock, or negative if it is behind. The measurement
+	// yields only a range of possible offsets. clockOffset is the value in that range that is closest to zero.
 	clockOffset time.Duration
 
 	// rewiredTo holds the client URLs of the voters at the time when the host's apiserver was last rewired.
@@ -73,8 +73,8 @@ func (h *machine) sharesName() bool {
 	return slices.ContainsFunc(h.rollout.hosts, func(other *machine) bool { return other != h && other.Name == h.Name })
 }
 
-// command runs a program on the host. The etcd login is sent only with commands that connect to etcd, so a leaving host
-// never receives it.
+// command runs a program on the host. It sends the credentials for etcd only with commands that connect to etcd. A host
+// that leaves the cluster runs no such command, and so never receives the credentials.
 func (h *machine) command(ctx context.Context, args ...string) (string, error) {
 	request := remote.Request{Commands: []remote.Command{{Args: args}}}
 	if args[0] == "etcdha" && args[1] != "host" {
@@ -89,7 +89,8 @@ func (h *machine) commandWithRetry(ctx context.Context, args ...string) (string,
 	for attempt := 1; ; attempt++ {
 		began := h.rollout.Now()
 		out, err := h.command(ctx, args...)
-		// A command that ran for over a minute has already waited long enough.
+		// Do not retry after a lost connection. Do not retry a command that ran for over a minute either, because such a
+		// command has already waited long enough.
 		isFinal := errors.Is(err, remote.ErrDisconnected) || h.rollout.Now().Sub(began) > time.Minute
 		if err == nil || attempt == attempts || isFinal {
 			return out, err
@@ -109,7 +110,8 @@ func (h *machine) setting(name string) string {
 
 // has reports whether a name or an address resolves to the host.
 func (h *machine) has(ctx context.Context, address string) bool {
-	// Debian's /etc/hosts maps the host's own name to 127.0.1.1.
+	// A name that resolves to a loopback address stands for the machine on which this process runs. For example, Debian's
+	// /etc/hosts maps a machine's own name to 127.0.1.1.
 	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
 		return h.IsHere || h == h.rollout.local
 	}

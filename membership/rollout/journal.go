@@ -25,7 +25,7 @@ type journal = unfinished.Change[*arrival, *departure]
 // A place identifies the host of a member that is added or removed.
 type place struct {
 	unfinished.Place
-	IsSetUp bool `json:"setUp,omitempty"` // the host had no unit or manifest, so etcdha writes it
+	IsSetUp bool `json:"setUp,omitempty"` // etcdha writes the host's unit or manifest, because the host had none
 
 	host *machine // nil if the host is unreachable
 	err  error    // why the host is unreachable
@@ -35,10 +35,11 @@ func (p *place) isCalled(name string) bool {
 	return slices.Contains([]string{p.Name, p.ID.String(), p.Address(), p.Destination.Host}, name)
 }
 
-// target returns the ssh target for a host in the journal.
+// target returns the ssh target for a host that the journal lists.
 //
-// The journal is not trusted. Its ssh destination is ignored, because it could name a user who imitates etcdha on a
-// member's host. For the same reason, a member's name is taken from the cluster.
+// Any etcd client can write the journal, so target does not trust it. target ignores the ssh destination in the journal. A
+// forged destination could name an account on a member's host that only pretends to run etcdha. Likewise, target takes a
+// member's name from the cluster's member list, not from the journal.
 func (r *Rollout) target(p *place) remote.Target {
 	t := remote.Target{Typed: r.destinations[p.Name], Address: p.Address(), Name: p.Name}
 	if m := r.memberAt(p.PeerURLs); m != nil {
@@ -106,7 +107,7 @@ func (r *Rollout) workIn(data []byte) []unfinished.Work {
 
 // resumeCommand returns the command line that would resume the current change, or "" if nothing changes.
 func (r *Rollout) resumeCommand() string {
-	data, _ := json.Marshal(r.journal) // writeJournal reports the error
+	data, _ := json.Marshal(r.journal) // ignore the error: writeJournal encodes the same value, and reports it
 	work := r.workIn(data)
 	if len(work) == 0 {
 		return ""
@@ -116,9 +117,9 @@ func (r *Rollout) resumeCommand() string {
 
 // resume loads the journal of an interrupted change.
 //
-// The journal is not trusted: any etcd client can write it, and a new host receives the service's secrets. resume
-// therefore accepts a new host only if a member has exactly its peer URLs. Hosts without a member are cleaned up,
-// unless the plan adds them again.
+// Any etcd client can write the journal, so resume does not trust it. A forged entry for a new host would get that host
+// the secrets of the etcdha service. resume therefore accepts a new host only if the cluster has a member with exactly the
+// host's peer URLs. A new host without such a member is cleaned up, unless the current plan adds it again.
 func (r *Rollout) resume(data []byte) error {
 	j := &r.journal
 	if err := json.Unmarshal(data, j); err != nil && data != nil {
@@ -233,8 +234,9 @@ func (r *Rollout) merge(plan []membership.Planned) {
 	}
 }
 
-// keepMembers cancels the interrupted removals that the new plan does not continue. Such a member is treated as a new
-// member, so that its service is restored and the apiservers use it again.
+// keepMembers cancels each removal that an interrupted command began and that the new plan does not include. The member
+// that now stays is recorded as if it were being added. As a result, its host gets the etcdha service back, and the
+// apiservers use the member again.
 func (r *Rollout) keepMembers(plan []membership.Planned) {
 	j := &r.journal
 	for _, d := range j.Departures {

@@ -19,8 +19,9 @@ type Store interface {
 	// Write saves the journal, or deletes it if data is nil.
 	Write(ctx context.Context, endpoint string, data []byte) error
 
-	// Mark records in etcd that a command is running, until release is called or ctx ends. It replaces the mark of a
-	// killed command. The mark suppresses alerts, but only up to the given time.
+	// Mark records in etcd that a command is running. The record lasts until release is called or ctx ends, and replaces
+	// any record that a killed command has left. While the record exists, it suppresses alerts, but not beyond the time in
+	// the parameter until.
 	Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error)
 }
 
@@ -66,8 +67,8 @@ func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) erro
 	return err
 }
 
-// Mark implements [Store]. All commands use the same lock owner, because the host locks already keep them from running
-// concurrently.
+// Mark implements [Store] by taking a lock in etcd. Every command takes this lock under the same owner name, so the lock
+// does not keep two commands from running concurrently. The locks on the hosts already do that.
 func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error) {
 	o := membership.LockOptions{Key: membership.RunningKey, Endpoints: endpoints, Who: who, Owner: "ssh", TTL: membership.LockTTL}
 	o.PlannedUntil = until

@@ -9,9 +9,9 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// RecordMembers writes a [host.MemberRecord] on all hosts of current, new and leaving members. Call it after each step,
-// because a disaster can happen in the middle of a change. A failure is printed but not returned, because the record on
-// a single host is enough.
+// RecordMembers writes the current member list, as a [host.MemberRecord], on the hosts of all current, new and leaving
+// members. Call it after each step, because a disaster can happen in the middle of a change. If a host cannot be written
+// to, RecordMembers only prints the error, because a recovery needs the record from just one host.
 func (r *Rollout) RecordMembers(ctx context.Context, seen *membership.Observation) {
 	var leaving []membership.Listed
 	for _, d := range r.journal.Departures {

@@ -59,7 +59,8 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case r.departureFrom(h) != nil:
 		return fail.WithHint(fail.Usagef("a node cannot be replaced on its own host in one step"), "remove %s first, and then add it", a.Name)
 	case h.IsNode, h.Etcd.File != "":
-		// On a cloned machine, the remove-etcd-member phase would remove the member of the original machine.
+		// The hint skips kubeadm's remove-etcd-member phase. If this host is a cloned machine, that phase would remove the
+		// member of the original machine.
 		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h),
 			"if it is no longer in use, run there: kubeadm reset --skip-phases=remove-etcd-member")
 	case own == "", etcdversion.Older(own, wanted), etcdversion.Older(wanted, own):
@@ -212,7 +213,7 @@ func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 	}
 
 	if _, err := r.seen.Named(d.Name); err == nil {
-		return nil // a new member uses the same Node name
+		return nil // keep the Node object, because a new member now uses its name
 	}
 
 	r.Progress.Doing(stageDeleteNode.of(d.Name))

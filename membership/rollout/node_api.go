@@ -78,7 +78,8 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	}
 
 	removal := advice.Change{Verb: "remove"}
-	// The suggested command must name every unready node. Otherwise that command would wait for the nodes that it omits.
+	// The suggested removal command must name every new node that is not ready. If the command omitted such a node, it
+	// would wait for that node to become ready.
 	for _, other := range r.journal.Arrivals {
 		isNewNode := other.IsNode && !other.IsKept
 		if isNewNode && !other.isNodeUp {

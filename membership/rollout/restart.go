@@ -118,7 +118,8 @@ func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 	}
 
 	for _, argument := range r.Members {
-		r.Session.Parse(argument) // the session remembers the ssh user and port
+		// Parse is called for its side effect: the session remembers the ssh user and port in the argument.
+		r.Session.Parse(argument)
 	}
 	if r.observeErr == nil {
 		_, _ = r.readJournal(ctx) // only needed to mention unfinished work in the plan
@@ -129,7 +130,8 @@ func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 
 	for _, endpoint := range r.endpoints {
 		address, port, _ := net.SplitHostPort(path.Base(endpoint))
-		h, _ := r.hostOf(ctx, address, address) // etcd's error is more useful than a login error
+		// Ignore a failed login. If no host works, the earlier error from etcd is more useful to the user.
+		h, _ := r.hostOf(ctx, address, address)
 		if h == nil || !strings.Contains(cmp.Or(h.setting("listen-client-urls"), host.DefaultEndpoint), ":"+port) {
 			continue
 		}
@@ -163,8 +165,8 @@ func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, 
 var errNotLocal = fail.WithHint(fail.Usagef("the member does not run on this host, or this is not root"),
 	"run the command as root on the host of the member, or add --ssh")
 
-// chooseMembers creates a task for each member to be restarted. It also locks the hosts of all other members, because
-// only the host locks prevent concurrent commands during an alarm.
+// chooseMembers creates a task for each member to be restarted. It also locks the hosts of all other members. During an
+// etcd alarm, no lock can be taken in etcd, so only these host locks keep a second command from running concurrently.
 func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 	var named []quorum.ID
 	for _, argument := range r.Members {
@@ -207,7 +209,8 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 	return nil
 }
 
-// whyNotMain returns the error for a member that is not started by its host's main etcd unit or manifest.
+// whyNotMain returns the error for a member that etcdha cannot restart, because the main etcd unit or manifest on the
+// member's host does not start that member.
 func (r *Restarts) whyNotMain(ctx context.Context, h *machine, m *membership.Member) error {
 	if _, err := provision.CheckUnit.On(ctx, h, r.owner(m.ID)); err != nil {
 		return err
@@ -238,8 +241,9 @@ func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *m
 	return nil, err
 }
 
-// hostOfLocalMember returns the local host for a member that has only loopback addresses. It returns an error if the
-// host's main etcd is a different member of the cluster.
+// hostOfLocalMember returns the host of a member that has only loopback addresses. Such a member must be on the local
+// host. A host can run several etcd instances, but etcdha restarts only the main one. So hostOfLocalMember returns an
+// error if the local host's main etcd is another member of the same cluster.
 func (r *Restarts) hostOfLocalMember(m *membership.Member) (*machine, error) {
 	switch {
 	case r.local == nil:
@@ -291,8 +295,8 @@ func (t *hostTask) resumes() bool {
 	return t.IsOpen && t.member.ID != 0 && needsNoStop
 }
 
-// checkSafety runs the safety checks of the restarts in advance. It skips them if this command must first repair the
-// cluster, by resuming a restart or by replacing expired certificates.
+// checkSafety checks, before the first restart, that each planned restart will be safe. It skips the checks if this
+// command must first repair the cluster. Such a repair resumes an interrupted restart, or replaces expired certificates.
 func (r *Restarts) checkSafety(_ context.Context, w *Work) error {
 	if slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.resumes() || len(r.expired(t)) > 0 }) {
 		if len(r.seen.Listed()) < 3 {

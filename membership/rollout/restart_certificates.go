@@ -78,8 +78,8 @@ func (r *Restarts) addClients() {
 	}
 }
 
-// warnUnrenewed warns about the certificates that are skipped because the user selected only some members.
-// They would otherwise expire unnoticed.
+// warnUnrenewed warns about the certificates that are not renewed because the user selected only some members. Without the
+// warning, those certificates would expire unnoticed.
 func (r *Restarts) warnUnrenewed(ctx context.Context, w *Work) error {
 	for _, h := range slices.DeleteFunc(slices.Clone(r.hosts), r.hasTask) {
 		holders := provision.Holders{IsMember: h.Etcd.Owner.Cluster == r.seen.ClusterID, CAs: r.cas}
@@ -232,7 +232,9 @@ func (r *Restarts) findLateClients(ctx context.Context) error {
 	if err := r.findCertificates(ctx, new(Work)); err != nil {
 		return err
 	}
-	if len(r.apiservers) > 0 { // an apiserver under systemd is not listed if it cannot connect to etcd
+	// Warn that the list may be incomplete. An apiserver that runs under systemd is missing from the list in etcd if it
+	// cannot connect to etcd.
+	if len(r.apiservers) > 0 {
 		r.leaveToUser("etcd has listed the apiservers %v; if there is another one, repeat the line on its host", r.apiservers)
 	}
 

@@ -31,7 +31,9 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 	for due := r.due(); len(due) > 0; due = r.due() {
 		_ = r.observe(ctx) // the restart reports a cluster that does not answer
 		t := r.due()[0]
-		if t.IsOpen { // etcd may have started while the user was reading the plan
+		// If an earlier restart of this member was interrupted, plan the task again. Its etcd may have started while the
+		// user was reading the plan.
+		if t.IsOpen {
 			if err := t.plan(ctx); err != nil {
 				return done, err
 			}
@@ -112,8 +114,9 @@ func (r *Restarts) runTask(ctx context.Context, t *hostTask, isLast bool) (err e
 	return err
 }
 
-// awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three, one apiserver
-// stays in use even if the next restart begins before the load balancer has noticed the end of the previous one.
+// awaitSpareApiserver waits until the load balancer has had time to use a restarted apiserver again. It does not wait if
+// at least three apiservers were ready. Then one apiserver stays in use even while the load balancer still avoids the
+// previous apiserver and the next one is already restarting.
 func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
 	ready := slices.DeleteFunc(slices.Clone(r.tasks), func(t *hostTask) bool { return !t.ServesAPI })
 	if len(ready) >= 3 {
@@ -139,8 +142,9 @@ func (r *Restarts) endpointFor(t *hostTask) string {
 	return slices.Concat(t.member.ClientURLs, r.seen.Listed()[0].ClientURLs, r.endpoints)[0]
 }
 
-// undo restores the old files on a host. If etcd runs on that host, undo stops it only if all other members respond.
-// Otherwise the cluster may need that etcd for quorum, even if this process cannot reach it.
+// undo restores the old files on a host, which restarts the host's etcd. If that etcd is running and any other member does
+// not respond, undo refuses. The cluster may then need the running etcd for quorum, even if this process cannot reach that
+// etcd.
 func (r *Restarts) undo(ctx context.Context, t *hostTask) error {
 	if r.isIrreversible(ctx, t) {
 		return provision.ErrPastReturn

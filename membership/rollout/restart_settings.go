@@ -101,7 +101,8 @@ func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
 	}
 
 	differs, err := provision.SetForKubeadm.On(ctx, first, provision.KubeadmChange{Settings: shared, IsDryRun: true})
-	if differs || err != nil { // the API may be down until the restarts are done
+	// Plan the update even if the dry run has failed, because the Kubernetes API may be down until the restarts are done.
+	if differs || err != nil {
 		r.kubeadm = first
 		w.add(first, "change kubeadm's configuration, so that kubeadm upgrade keeps this for all nodes")
 	}

@@ -34,7 +34,8 @@ func (r *Restarts) Steps(backup string) (steps []string) {
 		steps = append(steps, disarmStep)
 	}
 
-	// The API accepts no change while an alarm is raised.
+	// Updating kubeadm's configuration needs a write to the Kubernetes API, which fails during an etcd alarm. So list that
+	// step only if no alarm will remain.
 	remains := func(a membership.Alarm) bool { return !disarms || a.Type != membership.NoSpace }
 	if r.kubeadm != nil && !slices.ContainsFunc(r.seen.Alarms, remains) {
 		steps = append(steps, kubeadmStep)
@@ -42,8 +43,8 @@ func (r *Restarts) Steps(backup string) (steps []string) {
 	return steps
 }
 
-// willHaveRoom reports whether every db will be below its quota after the restarts. [Restarts.checkQuota] ensures this
-// for the members that restart.
+// willHaveRoom reports whether every member's db will be below its quota after the restarts. It examines only the members
+// that do not restart, because [Restarts.checkQuota] has checked the others.
 func (r *Restarts) willHaveRoom() bool {
 	for _, m := range r.seen.Listed() {
 		restarts := slices.ContainsFunc(r.due(), func(t *hostTask) bool { return t.member.ID == m.ID })

@@ -80,8 +80,9 @@ func (r *Restarts) runningVersions() (versions []string) {
 	return versions
 }
 
-// checkVersion returns an error if the new etcd version cannot run in the cluster. Going back to an older minor version
-// is allowed while any member still runs that version, because the cluster version is the lowest member version.
+// checkVersion returns an error if the new etcd version cannot run in the cluster. A member may go back to an older minor
+// version as long as another member still runs that older version. This works because etcd takes the lowest version among
+// the members as the cluster version.
 func (r *Restarts) checkVersion() error {
 	running := r.runningVersions()
 	isNotNewer := func(v string) bool { return !etcdversion.Older(r.version, v) }
@@ -98,7 +99,7 @@ func (r *Restarts) checkVersion() error {
 
 func (r *Restarts) isOld(version string) bool { return etcdversion.Older(version, r.version) }
 
-// raisesCluster reports whether this command replaces the last etcd of an older minor version.
+// raisesCluster reports whether this command upgrades the last members that run an older minor version of etcd.
 func (r *Restarts) raisesCluster() bool {
 	staysOld := func(m *membership.Member) bool {
 		isUpgraded := slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.member.ID == m.ID })
@@ -113,7 +114,9 @@ func (r *Restarts) checkUpgrade(ctx context.Context, w *Work) error {
 	}
 
 	due := slices.DeleteFunc(r.due(), (*hostTask).resumes)
-	if len(due) == 0 || !r.seen.HasQuorum { // an interrupted command has already run the checks
+	// Skip the trial run of the upgrade if no new restart is due or the cluster has no quorum. In both cases, an earlier,
+	// interrupted command has already done the trial run.
+	if len(due) == 0 || !r.seen.HasQuorum {
 		return nil
 	}
 	return r.rehearse(ctx, due[0], w)
@@ -141,7 +144,8 @@ func (r *Restarts) checkInstalled() error {
 // host already has the data and can run the new etcd binary.
 const scratchStore = "/var/lib/etcdha-upgrade"
 
-// rehearse takes a temporary backup for the audit, and restores it with the new etcd.
+// rehearse tests an upgrade in advance. It takes a temporary backup, audits the backup for upgrade problems, and restores
+// the backup with the new etcd version.
 func (r *Restarts) rehearse(ctx context.Context, t *hostTask, w *Work) error {
 	r.Progress.Doing(fmt.Sprintf("rehearse a snapshot with etcd %s on %s", r.version, t.host))
 	if err := t.host.TempDir(ctx, scratchStore); err != nil {
@@ -153,8 +157,8 @@ func (r *Restarts) rehearse(ctx context.Context, t *hostTask, w *Work) error {
 	spool := "--spool-dir=" + scratchStore
 	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
 
-	// The audit checks each member for an upgrade from its current version to the next. Run it only while no member has been
-	// upgraded.
+	// The audit checks every member for an upgrade from the version that the member runs now to the next version. That is
+	// the wrong check for a member that is already upgraded, so run the audit only while no member has been upgraded.
 	if err == nil && len(slices.DeleteFunc(r.runningVersions(), r.isOld)) == 0 {
 		err = r.audit(ctx, t, store, w)
 	}

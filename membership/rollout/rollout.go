@@ -32,7 +32,7 @@ import (
 // Options are the options of [Begin].
 type Options struct {
 	Session *remote.Session
-	IsRoot  bool          // this process can change its own host
+	IsRoot  bool          // this process runs as root, and so can change the local host
 	Login   *remote.Login // the etcd login for commands on the hosts; may be nil
 
 	Etcd    etcdclient.Config
@@ -71,7 +71,7 @@ type Rollout struct {
 	Options
 	seen         *membership.Observation
 	journal      journal
-	earlier      []unfinished.Work             // the work that earlier commands left in the journal
+	earlier      []unfinished.Work             // what earlier commands left unfinished, according to the journal
 	unmark       func()                        // releases [Store.Mark]; nil until the plan is approved
 	destinations map[string]remote.Destination // the ssh destinations that the user gave, by member name
 
@@ -84,7 +84,7 @@ type Rollout struct {
 	invitation provision.Invitation
 	failed     *arrival // the new member whose etcd did not start, or nil
 
-	lost      []quorum.ID // see [Rollout.Lost]
+	lost      []quorum.ID // the members to be removed that are down; see [Rollout.Lost]
 	withdrawn []quorum.ID // members that the hosts no longer use
 	kept      []uint64    // members whose removal was canceled
 	userTasks []string    // the tasks that are left for the user
@@ -111,7 +111,8 @@ func Begin(ctx context.Context, o Options, seen *membership.Observation) (*Rollo
 	}
 
 	for _, a := range r.journal.Arrivals {
-		// A kubeadm join may still be changing the member list. The login waits until the join has ended.
+		// A kubeadm join from an interrupted command may still be changing the member list. Log in to each new node,
+		// because the login waits until that join has ended.
 		if a.IsNode {
 			_, _ = r.reach(ctx, r.target(&a.place)) // [Rollout.Check] reports a failed login
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// hasMemberService reports whether a host runs the etcdha service on behalf of its etcd member. On a host with an
-// apiserver, the service belongs to the whole node. For such a host, the result is true only if isNode says that the
-// change adds or removes a whole node.
+// hasMemberService reports whether a host runs an etcdha service that should be added or removed together with the host's
+// etcd member. If the host also runs an apiserver, the service belongs to the whole node and not to the member. For such a
+// host, the result is true only if isNode is set, which means that the change adds or removes the whole node.
 func (r *Rollout) hasMemberService(h *machine, isNode bool) bool {
 	return h != nil && h.HasService && r.isOfMember(h, isNode)
 }
@@ -48,8 +48,9 @@ func (r *Rollout) remainingServiceHosts() []*machine {
 	})
 }
 
-// serviceDepartures returns the leaving members whose etcdha service must be removed. The cluster's last service is
-// never removed, because it may hold the only copy of its key.
+// serviceDepartures returns the leaving members from whose hosts the etcdha service must be removed. If no other host of
+// the cluster would run the service, the service is not removed, because its host may have the only copy of the service's
+// key.
 func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
 	hasOtherService = hasOtherService || len(r.remainingServiceHosts()) > 0
 	for _, d := range r.journal.Departures {
@@ -108,9 +109,9 @@ func (r *Rollout) planService(w *Work) {
 	}
 }
 
-// isLeftOver reports whether the given member is left over from an earlier command: that command added it, and the
-// current command adds or removes a different member. A failed setup of the etcdha service on its host must not block
-// every later change. The result is false unless another host keeps taking backups.
+// isLeftOver reports whether a failure to set up the etcdha service on a new member's host can be tolerated. This is so if
+// an earlier command added that member, the current command adds or removes a different member, and another host keeps
+// taking backups. Without this exception, one failed setup would block every later membership change.
 func (r *Rollout) isLeftOver(a *arrival) bool {
 	isComing := func(a *arrival) bool { return !r.hasArrived(a) }
 	hasOtherWork := len(r.journal.Departures) > 0 || slices.ContainsFunc(r.journal.Arrivals, isComing)
@@ -125,7 +126,8 @@ func (r *Rollout) hasArrived(a *arrival) bool {
 // reportMissingCAKey warns the user if the local host's backups include the key of etcd's CA, but a new host's backups will not.
 func (r *Rollout) reportMissingCAKey(a *arrival) {
 	key := r.local.KeptCAKey
-	if key != "" && !a.IsNode && !slices.Contains(a.host.CAKeys, key) { // kubeadm copies the key to every node
+	// A new control-plane node needs no warning, because kubeadm copies the CA's key to every such node.
+	if key != "" && !a.IsNode && !slices.Contains(a.host.CAKeys, key) {
 		r.leaveToUser("%s does not get the key of etcd's CA, so its backups will lack it: copy %s of %s there, or to a safe place",
 			a.host, key, r.local)
 	}

@@ -27,7 +27,8 @@ const (
 
 func (s stage) of(host any) string { return fmt.Sprintf(string(s), host) }
 
-// Steps lists the steps on the hosts. The order and the wording match the later calls to [Progress.Doing].
+// Steps lists in advance the steps that a change will perform on the hosts. When the change runs, it reports the same
+// steps to [Progress.Doing], in the same order and wording.
 type Steps struct {
 	Before map[int][]string // the host steps before each membership step, keyed by its index in the plan
 	After  []string         // the steps of [Rollout.Finish]
@@ -161,7 +162,9 @@ func (f *forecast) listFinish() {
 
 	for _, a := range f.journal.Arrivals {
 		isNewNode := a.IsNode && !a.IsKept
-		staysUnguarded := a.host.Etcd.NeedsGuard && !a.isPending // a member that etcdha starts is already guarded
+		// etcdha itself starts a pending member, and configures it to refuse to start without data. Only a member that is
+		// already running may still need that configuration, called the guard.
+		staysUnguarded := a.host.Etcd.NeedsGuard && !a.isPending
 		if isNewNode || staysUnguarded {
 			f.add(stageGuard.of(a.Name))
 		}

@@ -14,11 +14,11 @@ import (
 // ErrTakenBack means that a new etcd did not start, and that its learner and its files were removed.
 var ErrTakenBack = errors.New("the new member was taken back")
 
-// TakeBack cancels the change if a learner's etcd has exited or has not received its data in time. Members that were
+// TakeBack cancels the change if a new learner's etcd has exited or has not received its data in time. Members that were
 // added earlier stay in the cluster.
 //
-// The cause argument is the executor's error. TakeBack returns the tasks that are left for the user. It also returns
-// the executor's error, with the outcome of the rollback added.
+// The parameter cause is the error with which the executor e has failed. TakeBack returns the tasks that are left for the
+// user. Its error is cause, extended with the outcome of the cancellation.
 func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause error) (left []string, _ error) {
 	a := r.failed
 	if a == nil || ctx.Err() != nil {
@@ -55,10 +55,11 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 		}
 	}
 
-	// Drop the entry of a member that was replaced on the same host, so that the host keeps its own unit.
+	// The failed member may have been replacing an old member on the same host. Remove the old member from the journal's
+	// departures, so that the host keeps its own etcd unit.
 	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool { return d.host == a.host })
 
-	// Reload the journal, as if the command had been interrupted.
+	// Encode the journal and load it again, as a new command would after an interruption of this one.
 	data, err := json.Marshal(r.journal)
 	r.journal = journal{}
 	r.userTasks = nil

@@ -22,12 +22,15 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A Change is the record of a membership change, stored under [membership.RolloutKey]. It holds no command text,
-// because any etcd client can write the key. A and D are [Place], or types that embed Place.
+// A Change is the record of a membership change, stored in etcd under [membership.RolloutKey]. Any etcd client can write
+// that key, so the record holds no command text that etcdha might suggest to the user. The type parameters A and D
+// describe the added and the departing members. Each is [Place], or a type that embeds Place.
 type Change[A, D any] struct {
-	ClusterID uint64    `json:"clusterID,string"` // detects a record that was restored from another cluster
+	// ClusterID identifies the cluster that is being changed. A restore can carry the record into another cluster, and
+	// the ID reveals that.
+	ClusterID uint64    `json:"clusterID,string"`
 	Since     time.Time `json:"since,omitzero"`
-	IsTarget  bool      `json:"target,omitempty"` // the change applies a target file
+	IsTarget  bool      `json:"target,omitempty"` // the change makes the members match a file that lists the desired members
 
 	// Unconfirmed and SkipsApiservers record the flags --unconfirmed and --apiservers=none.
 	Unconfirmed     []string `json:"unconfirmed,omitempty"`
@@ -212,9 +215,9 @@ func (c change) addCommand(verb string, added []Place, places ...Place) string {
 
 // giveUpAdvice returns the command that abandons the change, or "" if it is too late.
 //
-// The command removes the new members, unless they have already replaced old members. If there is nothing to remove,
-// the result is an add command that names the departing members that are still in the cluster. That command cancels
-// their removal, because a change keeps every member that it does not remove.
+// Normally, the result is a remove command for the new members that have not yet replaced old members. If there are no
+// such members, the result is an add command for the members that were to leave but are still in the cluster. That add
+// command cancels their removal, because a new change keeps every member that it does not itself remove.
 func (c change) giveUpAdvice() string {
 	remaining := filter(c.Departures, c.isMember)
 	hasRemoved := slices.ContainsFunc(c.Departures, c.wasRemoved)
@@ -245,7 +248,8 @@ func (c change) command(verb string, places ...Place) string {
 // names returns the command arguments that identify the places. A removed member is identified by id, because its host
 // may already run a new member with the same name.
 func (c change) names(places []Place) (names []string) {
-	// Find the ssh user and port of the original command. They may be needed for the hosts that the new command does not name.
+	// Find the ssh user and port that the interrupted command used. The suggested command may need them to log in to hosts
+	// that are not among its arguments.
 	var login remote.Destination
 	for _, p := range slices.Concat(places, c.Departures, c.Arrivals) {
 		login.User = cmp.Or(login.User, p.Destination.User)

@@ -100,7 +100,9 @@ func findRestart(hostname string) []Work {
 
 	forget := "rm " + RestartFile
 	stopped := ""
-	if r.IsOpen && r.Member != (datadir.Owner{}) { // the interrupted restart may have left etcd stopped
+	// If the interrupted restart may have left etcd stopped, deleting the record is not enough. Advise restarting the
+	// member instead.
+	if r.IsOpen && r.Member != (datadir.Owner{}) {
 		forget = "etcdha member restart"
 		stopped = etcdflags.OfHost("/").Value("name")
 	}

@@ -64,8 +64,8 @@ func (w Work) findingFor(running string) membership.Finding {
 // Findings returns one finding for each job. It drops duplicates, because several hosts can report the same job.
 func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...) }
 
-// FindingsFor is like [Findings], but does not advise the command that is already running. The first argument names
-// that command, in the format of [Work.Continue].
+// FindingsFor is like [Findings], but never advises the user to run the command that is running right now. The parameter
+// running is that command, in the format of [Work.Continue].
 func FindingsFor(running string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
 		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue+other.GiveUp == w.Continue+w.GiveUp }) {
