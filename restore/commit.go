@@ -59,8 +59,9 @@ func (t *target) commit() error {
 
 // placeMember moves the staged member directory into the data directory.
 //
-// If the process runs as root, the data directory also gets the member's owner, because etcd writes a file there when
-// it starts. Other users cannot change the owner, and restore only for themselves.
+// etcd writes a file into the data directory when it starts. So if this process runs as root, placeMember gives the data
+// directory the same owner as the member directory. A process without root skips this: it cannot change owners, and
+// restores only for its own user.
 func (t *target) placeMember() error {
 	dir, err := filepath.EvalSymlinks(t.dataDir)
 	if err != nil {

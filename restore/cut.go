@@ -26,8 +26,9 @@ func CutSnapshot(ctx context.Context, in Input, at Moment, dir string, w io.Writ
 	return BumpSnapshot(ctx, in, at, 0, dir, w)
 }
 
-// BumpSnapshot is like [CutSnapshot], but also raises the revision and marks all earlier revisions as compacted. Both
-// changes survive a restore with another tool. The report describes the db before the bump.
+// BumpSnapshot is like [CutSnapshot], but also raises the revision by the given amount, and marks all earlier revisions as
+// compacted. Both changes stay in effect even if another tool restores the snapshot. The returned report describes the db
+// before its revision was raised.
 func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir string, w io.Writer) (*dbfile.Report, error) {
 	ctx = diskspace.Temporary(ctx)
 	throwaway.Sweep(dir) // remove the leftovers of killed processes

@@ -65,7 +65,8 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 		return nil, nil, err
 	}
 
-	// Add the freelist only on Linux. On other systems, etcd persists the freelist and would keep the empty list.
+	// Add an empty freelist only on Linux, where etcd rebuilds the list of free pages when it starts. On other systems,
+	// etcd uses the stored freelist, and so would keep the empty list.
 	if in.HasDigest() && runtime.GOOS == "linux" {
 		err = addFreelist(f, report)
 	}

@@ -24,7 +24,8 @@ type edit struct {
 	compact  int64  // revision of the newest scheduled compaction; the edit does not change it
 	hash     uint32 // the HashKV that the live cluster had at the revision to keep
 
-	// hasHash reports whether hash is set. It is false if healthy members could return different hashes for the revision.
+	// hasHash reports whether the field hash is set. The hash is left unset if even healthy members could return different
+	// HashKV results for the revision to keep.
 	hasHash bool
 
 	// leases are the ids of the leases to re-create. At the revision to keep, keys were still attached to these leases.

@@ -70,7 +70,8 @@ func (p *plan) write(be backend.Backend, t *target, revision int64) error {
 
 	cindex.UpdateConsistentIndexForce(be.BatchTx(), uint64(len(p.cluster.MemberIDs())), firstTerm)
 
-	// Commit explicitly. If the backend's own goroutine committed and panicked, the process would crash.
+	// Commit here instead of leaving it to the backend's background goroutine. A commit can panic, and a panic in that
+	// goroutine could not be recovered and would crash the process.
 	be.ForceCommit()
 	return nil
 }

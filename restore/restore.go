@@ -226,11 +226,11 @@ func (o Options) sync(f *os.File) error {
 	return atomicfile.Sync(f)
 }
 
-// StartFlags returns the flags that start etcd on the restored data: one list for each member, sorted by member name.
-// It assumes that all hosts use the same directories. Other flags, such as the certificate flags, need not change.
+// StartFlags returns the flags that start etcd on the restored data: one list for each member, sorted by member name. It
+// assumes that all hosts use the same directories. Other flags, such as the certificate flags, need not change.
 //
-// The flags include --initial-cluster-state=existing, which etcd ignores if it finds data. If the data were missing,
-// "new" would create a member with the right ids and an empty db.
+// The flags include --initial-cluster-state=existing as a safeguard. etcd ignores this flag if it finds data. But if the
+// data were missing, the value "new" would let etcd start with the right ids and an empty db.
 func StartFlags(o Options) ([][]string, error) {
 	members, err := types.NewURLsMap(o.InitialCluster)
 	if err != nil {

@@ -129,8 +129,8 @@ func (t *target) existingMemberError(revision int64) error {
 	has := ""
 	if existing := revisionOf(db); existing > 0 {
 		has = fmt.Sprintf(", at revision %d", existing)
-		// If the existing db is very far ahead of the snapshot, an earlier restore has bumped its revision. That does not
-		// mean that its data is newer.
+		// Call the existing db newer only if it is moderately ahead of the snapshot. If it is very far ahead, an earlier
+		// restore has raised its revision artificially, so the revision says nothing about the age of the data.
 		if revision > 0 && existing > revision && existing-revision < KubernetesBump/2 {
 			has += fmt.Sprintf(", which is newer than the snapshot (revision %d)", revision)
 		}

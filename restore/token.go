@@ -23,8 +23,11 @@ func (p *plan) defaultToken(digest []byte) string {
 
 func tokenOf(b []byte) string { return "etcdha-" + hex.EncodeToString(b[:8]) }
 
-// NewToken returns a random cluster token. If restoreID is set, the token is instead derived from restoreID and digest.
-// For that purpose, prefer [Options.RestoreID], whose token also depends on the members and the bump.
+// NewToken returns a random cluster token. If restoreID is set, NewToken instead derives the token from restoreID and
+// digest.
+//
+// To get a derived token, prefer setting [Options.RestoreID]. The token then also depends on the members and on
+// [Options.BumpRevision].
 func NewToken(digest, restoreID string, random io.Reader) (string, error) {
 	if restoreID != "" {
 		sum := sha256.Sum256([]byte("etcdha restore\x00" + digest + "\x00" + restoreID))

@@ -54,8 +54,9 @@ func (s *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 	return check
 }
 
-// bumpThreshold is the smallest increase of the revision that counts as a bump, a deliberate jump during the restore. A
-// cluster writes fewer revisions than this between its restore and the check, and every bump is larger.
+// bumpThreshold is the smallest increase of the revision that counts as a bump. A bump is a deliberate jump of the
+// revision during a restore, and is always larger than this threshold. Ordinary writes between the restore and the check
+// add fewer revisions than this threshold.
 const bumpThreshold = 1_000_000
 
 // compareRevision checks that the revision did not go backward, which would make Kubernetes watchers miss changes.
@@ -79,10 +80,13 @@ func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
 	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match,
 		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", cluster.keys, s.keys, writes)}
 
-	// A revision bump leaves a marker record that has no key. A snapshot's key count includes that record.
+	// A restore that raises (bumps) the revision leaves one marker record without a key in the db. The snapshot's key
+	// count includes such a record, so allow for one missing key.
 	const marker = 1
 	if missing := s.keys - cluster.keys; missing > writes+marker {
-		check.Verdict = snapshot.NotComparable // a single request can delete many keys
+		// More keys are missing than there were writes. That alone proves no mismatch, because a single write can delete
+		// many keys.
+		check.Verdict = snapshot.NotComparable
 		check.Detail += fmt.Sprintf(": %d are missing", missing)
 		switch {
 		case s.leases != nil && cluster.leases < *s.leases:

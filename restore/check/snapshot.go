@@ -56,8 +56,9 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 	return s, err
 }
 
-// votersOfBackup returns the names of the voters in a backup. It reads the db only if the roles in the manifest may be
-// wrong. If the db cannot be read, for example without a key, members with an uncertain role are listed as voters.
+// votersOfBackup returns the names of the voters in a backup. It normally takes them from the backup's manifest, and reads
+// the db only if the manifest may confuse voters and learners. The db may be unreadable, for example without the
+// decryption key. The result then also includes the members that may be either voters or learners.
 func votersOfBackup(ctx context.Context, src *source.Source, spoolDir string) (names []string) {
 	inDoubt := src.Backup.MayHaveWrongRoles()
 	if inDoubt {

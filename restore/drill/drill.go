@@ -43,8 +43,8 @@ func Add(o *rehearsal.Options) error {
 // observationTime is how long the client uses the cluster before and after a failure, so that its requests show the difference.
 const observationTime = 2 * time.Second
 
-// play kills the victims while a client uses the cluster, and then calls recovery. It returns the stopped client, which
-// holds the request statistics.
+// play simulates one failure. While a test client uses the cluster, play kills the members in victims, and then calls the
+// function recovery. It stops the client and returns it, so that the caller can read the client's request statistics.
 func (d *drill) play(ctx context.Context, c *throwaway.Cluster, name string, victims []*throwaway.Server, recovery func() error) (*client, error) {
 	client, err := newClient(ctx, c, name, d.Now)
 	if err != nil {

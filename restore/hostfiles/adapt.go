@@ -20,7 +20,9 @@ import (
 
 // withInactiveName returns f with a new name in the same directory. No program reads a file with that name.
 func withInactiveName(f snapshot.HostFile, id string) snapshot.HostFile {
-	if pod, err := staticpod.Parse(f.Name, f.Data); err == nil && len(pod.Containers) > 0 { // kubelet runs every manifest that is not hidden
+	// kubelet runs every manifest in its directory whatever the suffix, unless the file is hidden. So hide a manifest with
+	// a dot.
+	if pod, err := staticpod.Parse(f.Name, f.Data); err == nil && len(pod.Containers) > 0 {
 		f.Name = path.Join(path.Dir(f.Name), "."+path.Base(f.Name))
 	}
 	f.Name += ".from-" + id
@@ -46,9 +48,9 @@ func isOnHost(f snapshot.HostFile) bool {
 	return err == nil && bytes.Equal(existing, f.Data)
 }
 
-// adaptConfig changes the installer's configuration files from a backup, so that the settings of another host do not take
-// effect on this host. This cannot be left to the user, because runbooks written by earlier etcdha versions start the
-// installer right after the files are restored.
+// adaptConfig edits the backed-up configuration files of an installer such as k3s, so that another host's settings do not
+// take effect on this host. The user may get no chance to make these edits: the recovery guides that earlier etcdha
+// versions generated start the installer right after the files are restored.
 func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id string) (adapted []snapshot.HostFile) {
 	hasHostConfig := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
 		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })
@@ -58,7 +60,9 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 		inactiveCopy := withInactiveName(f, id)
 		switch {
 		case !p.installer.IsConfig(f.Name) || isOnHost(f):
-		case hasHostConfig: // even a drop-in file would override the addresses of this host
+		// This host has its own configuration, so restore every backed-up configuration file under an inactive name. Even
+		// a drop-in file from the backup would override this host's addresses.
+		case hasHostConfig:
 			f = inactiveCopy
 			p.log.Warn("this host's "+p.installer.Name+" configuration was not replaced. With --apply, the backed-up file gets "+
 				"another name. Copy the cluster-wide settings, such as the kube-apiserver flags, from that file into this host's "+
@@ -78,9 +82,9 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 	return adapted
 }
 
-// withoutOtherHost removes the address of the server to join from a configuration. If the configuration belongs to another
-// node, it also removes that node's name and addresses. An invalid file is returned unchanged, because the installer will
-// refuse it.
+// withoutOtherHost removes host-specific settings from the configuration file of an installer such as k3s. It always
+// removes the address of the server to join. If the file comes from another node, it also removes that node's name and
+// addresses. It returns an invalid file unchanged, because the installer will refuse that file anyway.
 func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, removed []string) {
 	var document yaml.Node
 	err := yaml.Unmarshal(config, &document)
@@ -117,8 +121,9 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 	return data, removed
 }
 
-// reconcile handles a file that differs between the backup and this host. It accepts the host's version unless the cluster
-// depends on the version in the backup. It may change f.Name, to write the backup's version next to the host's version.
+// reconcile handles a file that differs between the backup and this host. It accepts the host's version, unless the
+// cluster depends on the backup's version. reconcile may write the backup's version next to the host's version, under a
+// new name. In that case, it sets f.Name to the new name.
 func (p placer) reconcile(f *snapshot.HostFile, backupFiles []snapshot.HostFile, id string) (state State, err error) {
 	normalize := func(data []byte) string {
 		return strings.TrimSpace(strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n"))

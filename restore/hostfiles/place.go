@@ -60,8 +60,8 @@ func Restore(ctx context.Context, files []snapshot.HostFile, o Options) error {
 	for _, f := range files {
 		f.Data = forThisNode(f)
 		state, err := p.place(f)
-		// The installer's configuration is restored before the files that it names, so it may have changed since p was
-		// created. A new placer reads the current configuration.
+		// Use a new placer, which reads the installer's configuration again. That configuration is restored before the
+		// files that it names, so it may have changed since p read it.
 		if state == Differs {
 			state, err = newPlacer(o.Log, o.Apply).reconcile(&f, files, o.BackupID)
 		}
@@ -103,7 +103,9 @@ func (p placer) place(f snapshot.HostFile) (state State, err error) {
 		if err := p.makeDirectories(dir, f); err != nil {
 			return "", err
 		}
-		if !isMissing(f.Name) { // a restored symlink now leads to an existing file
+		// One of the restored parent directories may be a symlink, through which f.Name now leads to an existing file. If
+		// so, start over to compare f with that file.
+		if !isMissing(f.Name) {
 			return p.place(f)
 		}
 	}
@@ -180,7 +182,8 @@ func (p placer) makeDirectory(dir string, d snapshot.HostDirectory) error {
 	}
 
 	if os.Geteuid() != 0 {
-		// Only root can restore the owner and group, so give write access to the current user alone.
+		// Only root can restore the owner and group. The directory therefore belongs to the current user, so give write
+		// access to that user alone.
 		return os.Chmod(dir, fs.FileMode(d.Mode)&0o755|0o700)
 	}
 

@@ -100,8 +100,8 @@ func byKey(a, b recordHash) int { return cmp.Compare(a.key, b.key) }
 // objectName identifies a Kubernetes object.
 type objectName struct{ namespace, name string }
 
-// read summarizes the objects in db, except for the omitted keys. If baseline is not nil, the counts field of the
-// result includes only objects that baseline lacks.
+// read summarizes the Kubernetes objects in db. It skips the keys in the parameter without. If baseline is not nil, the
+// counts field of the result counts only the objects that are in db but not in baseline.
 func read(ctx context.Context, prefix string, db *dbfile.File, baseline *contents, without ...[]byte) (*contents, error) {
 	c := &contents{
 		seed: maphash.MakeSeed(), counts: make(map[objects.ID]int), nodes: make(map[string]bool),

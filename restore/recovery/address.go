@@ -38,7 +38,8 @@ func (v *View) findMoves() {
 
 			to := first(etcdclient.Hosts(m.PeerURLs...))
 			recordMove(h, first(etcdclient.Hosts(h.Etcd.PeerURLs...)), to)
-			// Check the data as well, because the settings may already have the new address.
+			// Also look for the old address in the host's etcd data, because the host's settings may already have the new
+			// address.
 			recordMove(h, first(etcdclient.Hosts(h.Etcd.Data.ownPeerURLs()...)), to)
 		}
 	}
@@ -46,7 +47,8 @@ func (v *View) findMoves() {
 	// Hosts that run only a kube-apiserver may have moved, too.
 	for _, h := range v.where(func(h *Host) bool { return h.Named && h.Etcd.Service == "" && !h.APIServer.Ready }) {
 		isShared := len(v.where(func(other *Host) bool { return other.APIServer.Address == h.APIServer.Address })) > 1
-		if len(v.Moves) > 0 && !isShared { // a shared address belongs to a load balancer
+		// Skip an address that several kube-apiservers advertise. It belongs to a load balancer, not to this host.
+		if len(v.Moves) > 0 && !isShared {
 			recordMove(h, h.APIServer.Address, first(h.Aliases))
 		}
 	}
@@ -64,11 +66,14 @@ func (v *View) moveHost(h *Host, from string) {
 	h.hasMoved = true
 	h.Aliases = append(slices.Clip(h.Aliases), from)
 
-	if v.isOldURL(e.PeerURLs...) { // the error applies only to the old address
+	// If etcd's settings still have the old address, the host reports that etcd cannot listen there. That error does not
+	// apply to the new address, so clear it.
+	if v.isOldURL(e.PeerURLs...) {
 		e.AddressErr = nil
 	}
 
-	// Keep only the expiry faults. The other faulty certificates will be reissued for the new address.
+	// Report only the expired certificates as faulty. Certificates with other faults will be reissued for the new address
+	// anyway.
 	h.Certificates = filter(h.Certificates, func(c Certificate) bool { return c.Expired })
 	e.PeerURLs = v.Moves.ApplyAll(e.PeerURLs)
 	e.ClientURLs = v.Moves.ApplyAll(e.ClientURLs)
@@ -126,8 +131,9 @@ func (v *View) checkMoves() error {
 	return nil
 }
 
-// readdress returns the step that writes the new addresses on stopped hosts, or nil if it is not needed. Each run of the recovery
-// performs the step once, even if an earlier run has started it. That run may have been interrupted halfway.
+// readdress returns the step that writes the new addresses into the files of the stopped hosts, or nil if no such step is
+// needed. Every run of the recovery command performs this step once. It does so even if an earlier run began the step,
+// because that run may have been interrupted halfway.
 func (v *View) readdress(on []*Host) *Step {
 	if len(v.Moves) == 0 || v.hasDone(Readdress) {
 		return nil

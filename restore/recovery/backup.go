@@ -31,8 +31,8 @@ type Backup struct {
 	Files    bool             `json:"files"`          // whether the backup includes host files
 	Log      Log              `json:"log"`
 
-	// Cut is the target time of a rollback that uses the history inside the backup instead of the change log. It is
-	// zero otherwise.
+	// Cut is the time to roll back to, if the rollback takes the data from the revision history inside the backup's db.
+	// Cut is zero if there is no rollback, or if the rollback replays the change log instead.
 	Cut time.Time `json:"cut,omitzero"`
 
 	Lineage      string  `json:"lineage"`
@@ -51,20 +51,23 @@ type Backup struct {
 	// Suspicious lists the later backups that are not trusted, oldest first.
 	Suspicious []status.Backup `json:"suspicious,omitempty"`
 
-	// HasBranched means that the cluster has since continued from an earlier state, in a suspicious lineage.
+	// HasBranched means that, after this backup, the cluster was reverted to an older state and has continued from there.
+	// The backups of that new history are marked as suspicious.
 	HasBranched bool `json:"hasBranched,omitempty"`
 
 	// End is the value of --at that selects the end of the change log.
 	End string `json:"end,omitempty"`
 
-	// IsUnjudged means that the store holds only this backup's lineage. If the lineage began with a loss of data, the store had no
-	// earlier backup to compare with, and so did not mark the backup as suspicious.
+	// IsUnjudged means that the store could not check this backup for a loss of data. All backups in the store come from
+	// one unbroken history of the cluster, called a lineage. If that lineage began with a loss of data, the store had no
+	// earlier backup to compare with, and so did not mark this backup as suspicious.
 	IsUnjudged bool `json:"unjudged,omitempty"`
 
 	Failed       []int    `json:"failed,omitempty"`       // indexes of the stores that cannot be read
 	FailedStores []string `json:"failedStores,omitempty"` // a message for each unreadable store
 
-	// Passed has a message for each skipped backup that is dated later than this backup, but is unreadable or misdated.
+	// Passed has one message for each backup that has a later date than this backup, but was skipped. A backup is skipped
+	// if it is unreadable or its date is wrong.
 	Passed []string `json:"passed,omitempty"`
 
 	// Unavailable explains why a newer, possibly intact backup could not be read.
@@ -125,10 +128,10 @@ type Log struct {
 	Revision int64     `json:"revision"`
 	Until    time.Time `json:"until"`            // a time at which the cluster was at Revision
 	Damage   string    `json:"damage,omitempty"` // why later changes cannot be used
-	Unread   string    `json:"unread,omitempty"` // why this attempt to read the log failed
+	Unread   string    `json:"unread,omitempty"` // why the change log could not be read this time
 
-	// Suspicion is a warning that the changes may include a loss of data. It is set if a later backup of the same
-	// lineage is suspicious.
+	// Suspicion is a warning that replaying the change log may also replay a loss of data. It is set if a later backup
+	// from the same cluster history is marked as suspicious, because it seems to have lost data.
 	Suspicion string `json:"suspicion,omitempty"`
 }
 
@@ -147,13 +150,15 @@ func (b *Backup) state() *State {
 	return &s
 }
 
-// IsNewer reports whether b restores a later state than the other backup. Hosts can report different backups, because each may
-// have its own store directory, and because they read a growing change log at different times.
+// IsNewer reports whether b restores a later state than the other backup. Two hosts can report different backups: each
+// host may have its own store directory, and the hosts read the growing change log at different times.
 //
-// A store directory may have been wiped together with the cluster. It then holds only backups of the emptied cluster, and cannot
-// tell that they lack data. A backup is therefore preferred if its store marks the other backup's lineage as suspicious.
+// One host's store directory may have been wiped together with the cluster. That store then holds only backups of the
+// emptied cluster, and cannot tell that they lack data. So if b's store suspects a loss of data in the other backup's
+// history, b wins regardless of the times, and vice versa.
 //
-// Within a lineage, the higher revision wins, because a clock can be wrong.
+// If both backups come from the same unbroken history of the cluster, the higher revision wins, because a clock can be
+// wrong.
 func (b *Backup) IsNewer(other *Backup) bool {
 	if b.suspects(other) != other.suspects(b) {
 		return b.suspects(other)
@@ -164,8 +169,9 @@ func (b *Backup) IsNewer(other *Backup) bool {
 	return b.endTime().After(other.endTime())
 }
 
-// suspects reports whether the store of b marks the other backup's lineage as suspicious, while the other backup's own store has
-// no earlier lineage to compare with.
+// suspects reports whether b's store suspects a loss of data in the other backup, which the other backup's own store could
+// not notice. Two things must hold. The store of b marks the other backup's lineage (its unbroken cluster history) as
+// suspicious. And the other backup's store has no earlier lineage to compare with.
 func (b *Backup) suspects(other *Backup) bool {
 	isOfOther := func(later status.Backup) bool { return later.Lineage == other.Lineage && later.Lineage != b.Lineage }
 	return other.IsUnjudged && slices.ContainsFunc(b.Suspicious, isOfOther)
@@ -176,7 +182,9 @@ func (b *Backup) snapshotTime() time.Time {
 	switch {
 	case b.Misdated:
 		return unknownTime
-	case !b.Log.Until.IsZero() && b.Log.Until.Before(b.Started): // the clock was slightly ahead when the backup was taken
+	// The change log cannot really end before its backup began. If it seems to, the clock that dated the backup was
+	// slightly ahead, so use the log's earlier time.
+	case !b.Log.Until.IsZero() && b.Log.Until.Before(b.Started):
 		return b.Log.Until
 	}
 	return b.Started
@@ -185,9 +193,9 @@ func (b *Backup) snapshotTime() time.Time {
 // endTime returns a time up to which the backup and its change log include every write.
 func (b *Backup) endTime() time.Time { return later(b.snapshotTime(), b.Log.Until) }
 
-// PassedOver describes the skipped stores and backups that may have newer data than v.Backup. It lists an unreadable store only
-// if the host that reported v.Backup cannot read it. Failures on other hosts are normal, because a store directory often exists
-// on only one host.
+// PassedOver describes the stores and backups that were skipped, but may have newer data than v.Backup. Only the host that
+// found v.Backup decides which stores are listed as unreadable. It is normal for other hosts to fail to read a store,
+// because a store directory often exists on only one host.
 func (v *View) PassedOver() []string {
 	var backups []string
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
@@ -214,8 +222,8 @@ func (v *View) Alternatives() (all []Alternative) {
 	return all
 }
 
-// NeedsContent reports whether the backup must be fetched before a plan can be made. This is unnecessary if the
-// backed-up cluster can continue with its own data.
+// NeedsContent reports whether the backup must be fetched before a plan can be made. The backup is not needed if the hosts
+// belong to the cluster that was backed up, and that cluster can continue with the data on its hosts.
 func (v *View) NeedsContent() bool {
 	if v.Rollback != nil {
 		return true
@@ -228,9 +236,10 @@ func (v *View) NeedsContent() bool {
 	return !s.canUseOwnData() || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
 }
 
-// mayBeWiped reports whether a cluster may have lost its kube-system namespace. The namespace also seems to be missing if the
-// cluster uses another key prefix. Backups by earlier etcdha versions do not record the namespace in the manifest, so their
-// content must be read to tell the two cases apart.
+// mayBeWiped reports whether a cluster may have lost its kube-system namespace. A namespace that seems to be missing has
+// two possible causes: the data was lost, or the cluster uses another key prefix. The backup's manifest normally tells the
+// two apart, because it records whether the namespace was found. Manifests from earlier etcdha versions lack that record,
+// so the content of such a backup must be read.
 func (v *View) mayBeWiped(s *State) bool {
 	b := v.Backup
 	isBehind := b.IsKubernetes && s.Revision < b.Revision
@@ -244,8 +253,8 @@ func (v *View) Readers() []*Host {
 	return readers
 }
 
-// cutMargin is how long before [Backup.Cut] the restored data may actually end. The revision for a time is derived from
-// the Kubernetes leases, which kubelets renew every 10 seconds.
+// cutMargin is how much earlier than the requested time, [Backup.Cut], the restored data may end. The time is mapped to a
+// revision with the timestamps in the Kubernetes leases, and kubelets renew those only every 10 seconds.
 const cutMargin = 15 * time.Second
 
 // storeEnd returns the moment that a restore from the store would reach.

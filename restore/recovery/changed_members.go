@@ -21,8 +21,9 @@ func (v *View) lastMembers(s *source) []dbfile.Member {
 		return s.state.Members
 	}
 
-	// The record may list a recently added member as a learner although another program has since promoted it. If the user has named
-	// the host of such a learner, drop the learner, so that the host is treated like any other new host.
+	// The member record may list a recently added member as a learner, although another program has since promoted that
+	// member. If the user has named the host of such a learner, omit the learner from the result. The recovery then treats
+	// the host like any other new host.
 	return filter(r.Members, func(m dbfile.Member) bool {
 		h := v.hostOf(m)
 		isNewLearner := m.IsLearner && !lists(s.state.Members, m)
@@ -30,8 +31,9 @@ func (v *View) lastMembers(s *source) []dbfile.Member {
 	})
 }
 
-// newerRecord returns the newest member record that was written after the source, or nil. Records are ignored if a
-// quorum of members is intact, because the cluster's own member list is more reliable.
+// newerRecord returns the newest [host.MemberRecord] that is newer than s, the data from which the cluster is recovered.
+// It returns nil if there is none. It also returns nil if a quorum of members is intact, because the cluster's own member
+// list is then more reliable than any record.
 func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 	if s.canUseOwnData() || s.mode == modeBusy {
 		return nil
@@ -53,8 +55,8 @@ func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 // or may have been part of another cluster.
 func (h *Host) hasRecordOf(s *source) bool {
 	r := h.MemberRecord
-	// No data and no backup was found, so there is no cluster to compare the record with. Accept the record anyway, because it may
-	// point to a host that has the data or the store.
+	// If the recovery has found neither etcd data nor a backup, there is no cluster to compare the record with. Accept the
+	// record anyway, because it may list a host that has the data or the backups.
 	if s.mode == modeLost {
 		return slices.ContainsFunc(r.Members, h.runs)
 	}
@@ -64,12 +66,15 @@ func (h *Host) hasRecordOf(s *source) bool {
 	return slices.ContainsFunc(recorded, h.runs) && (sharesHost || r.Cluster == s.state.Cluster)
 }
 
-// isAfterSource reports whether a member record was written after the data from which the cluster is recovered. It compares both
-// revision and time, because a snapshot file may have no time, and a rebuilt cluster starts its revisions over.
+// isAfterSource reports whether the member record r is newer than s, the data from which the cluster is recovered. It
+// compares both the revisions and the times, because neither is enough alone. A snapshot file may have no time, and a
+// rebuilt cluster counts its revisions from the beginning again.
 func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
 	revision := s.state.Revision
 	if s.mode == modeRestore {
-		revision = v.Backup.Revision // a replay of the change log raises the revision, but keeps the members
+		// Use the revision of the backup itself. Replaying the change log on top of the backup raises the revision, but
+		// does not update the backup's member list.
+		revision = v.Backup.Revision
 	}
 
 	at := s.state.InstalledAt
@@ -110,10 +115,12 @@ func (v *View) hasLeft(h *Host, s *source) bool {
 	return slices.ContainsFunc(v.removedMembers(s), h.runs) || v.seemsRemoved(h, s) && !h.Named
 }
 
-// seemsRemoved guesses from the host's data whether its member was removed: the data was set aside, or is outdated. It
-// is used for hosts that neither the restored member list nor a removal record mentions.
+// seemsRemoved guesses whether a host's member was removed from the cluster. It guesses yes if the host's etcd data was
+// set aside or is outdated. The guess is needed for a host that appears neither in the restored member list nor in
+// etcdha's record of removed members.
 func (v *View) seemsRemoved(h *Host, s *source) bool {
-	// A restore clears etcd's list of removed members. An empty list therefore proves nothing if the cluster was ever restored.
+	// etcd keeps a list of removed members, but a restore clears that list. So a member may have been removed if the list
+	// is not empty, or if the revision is so high that the cluster must have been restored.
 	mayHaveRemoved := s.state.Removed > 0 || s.state.Revision >= RestoredRevision
 	if s.canUseOwnData() || len(s.state.Members) == 0 || !mayHaveRemoved {
 		return false
@@ -123,7 +130,9 @@ func (v *View) seemsRemoved(h *Host, s *source) bool {
 	switch {
 	case d == nil:
 		return !h.Etcd.Enabled && len(h.Etcd.OldData) > 0
-	case d.Empty, len(filter(d.Members, h.runs)) == len(d.Members): // a new member may have bootstrapped this data on an empty disk
+	// Data that is empty, or that lists only this host as a member, is no sign of a removal. A new member may have created
+	// such data by bootstrapping on an empty disk.
+	case d.Empty, len(filter(d.Members, h.runs)) == len(d.Members):
 		return false
 	}
 
@@ -131,7 +140,8 @@ func (v *View) seemsRemoved(h *Host, s *source) bool {
 	return isFromBeforeRestore || s.mode == modeRestore && d.isOlderThan(v.Backup)
 }
 
-// CheckNoStrandedBackup refuses a restore while a retired host has a newer backup than the members can read.
+// CheckNoStrandedBackup refuses a restore if the newest backup is only on a host that has left the cluster, where the
+// members cannot read it.
 func (v *View) CheckNoStrandedBackup() error {
 	s := v.source()
 	if s.canUseOwnData() || v.Rollback != nil {

@@ -43,7 +43,8 @@ func (v *View) endpoints(s *source) string {
 	return "--endpoints=" + strings.Join(clientURLs(filter(s.state.Members, func(m dbfile.Member) bool { return v.isUp(m, s) })), ",")
 }
 
-// restoreCommand returns the command that restores the source on h as a single-member cluster.
+// restoreCommand returns the command that restores a single-member cluster on h. s says whether the data comes from the
+// backup or from a salvaged snapshot.
 func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	var args []string
 	if s.mode == modeSalvage {
@@ -61,7 +62,9 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	if e.WALDir != "" {
 		args = append(args, "--wal-dir="+e.WALDir)
 	}
-	if e.User != "" { // a new disk belongs to root
+	// Name etcd's user as the owner of the restored data, because the data directory may be on a new disk that belongs to
+	// root.
+	if e.User != "" {
 		args = append(args, "--owner="+e.User)
 	}
 	if bump := restore.KubernetesBumpAbove(v.end(s).Revision, v.highestRevision()); bump > restore.KubernetesBump {
@@ -152,7 +155,9 @@ func (v *View) saveArgs(h *Host) []string {
 func (v *View) compare(h *Host) []remote.Command {
 	args := v.BackupArgs()
 	lacksLog := v.Backup.Cut.IsZero() && v.storeEnd().Revision > h.Backup.Log.Revision
-	if v.checkBackup() != nil || lacksLog { // a salvage can succeed without the key or the log, so pass only the backup ID
+	// The cluster may have been salvaged from its data directories, which needs neither the backup's decryption key nor
+	// the change log. If one of these is unavailable, pass only the first argument, the backup ID.
+	if v.checkBackup() != nil || lacksLog {
 		args = args[:1]
 	}
 	return []remote.Command{etcdha("recover compare", args...)}

@@ -33,7 +33,8 @@ func (v *View) complete(s *source) (*Step, error) {
 		}
 	}
 
-	// Until one kube-apiserver is running, start kube-apiservers before members. After that, bring back the members first.
+	// While no kube-apiserver is running, starting a kube-apiserver has priority over bringing back etcd members. Once one
+	// is running, the etcd members have priority.
 	early := v.startAPIServers(s)
 	late := cmp.Or(v.resume(s), v.join(s))
 	if slices.ContainsFunc(v.apiServers(s), func(h *Host) bool { return h.APIServer.Runs }) {
@@ -42,7 +43,8 @@ func (v *View) complete(s *source) (*Step, error) {
 	return cmp.Or(early, late, v.finishNodes(s), v.finishStore(s)), nil
 }
 
-// stabilize returns a step that keeps the voters running, or that stops programs that could serve a different cluster.
+// stabilize returns the next of two kinds of steps, or nil. One kind keeps the cluster's voters running. The other kind
+// stops an etcd or kube-apiserver that could serve a different cluster.
 func (v *View) stabilize(s *source) *Step {
 	stray := v.where(func(h *Host) bool { return h.hasLostData(s.state) && !h.isLearner(s.state) })
 	moved := filter(stray, func(h *Host) bool {
@@ -56,7 +58,7 @@ func (v *View) stabilize(s *source) *Step {
 		// replaces those keys.
 		stop(moved), v.readdress(moved),
 		newStep(Renew, v.where((*Host).canRenew), renew),
-		newStep(AwaitEtcd, busy, nil), // a busy etcd may be a slow voter
+		newStep(AwaitEtcd, busy, nil), // wait instead of stopping it: a busy etcd may just be a slow voter
 		newStep(StartEtcd, filter(s.hosts, func(h *Host) bool { return h.Etcd.Aside }), startEtcd),
 		newStep(StopAPIServer, filter(stray, func(h *Host) bool { return h.APIServer.Stacked && h.APIServer.Enabled }), stopAPIServer),
 		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
@@ -67,7 +69,8 @@ func (v *View) stabilize(s *source) *Step {
 // purges old files.
 func (h *Host) lacksFiles() bool { return h.Etcd.Data == nil && h.Etcd.PathErr == nil }
 
-// isLearner reports whether the host has the files of a listed learner, which may not have received any data yet.
+// isLearner reports whether s lists the host's member as a learner, and the host's data directory belongs to that learner.
+// The learner may not have received the cluster's data yet.
 func (h *Host) isLearner(s *State) bool {
 	m, _ := h.memberIn(s.Members)
 	return m.IsLearner && h.Etcd.Data != nil && h.Etcd.Data.Member == m.ID && h.Etcd.Data.isSound()
@@ -89,8 +92,9 @@ func (v *View) startAPIServers(s *source) *Step {
 // eventsResource is the resource name for events in --etcd-servers-overrides.
 const eventsResource = "/events"
 
-// startEvents returns the step that starts the separate etcd for events, if kube-apiserver cannot start without that etcd. That
-// etcd has no backup, because events expire within an hour.
+// startEvents handles a second etcd cluster in which kube-apiserver stores only Kubernetes events. If that cluster is down
+// and so keeps kube-apiserver from starting, startEvents returns the step that starts the cluster. The events cluster has
+// no backup, because events expire within an hour.
 func (v *View) startEvents(*source) (*Step, error) {
 	members := v.where(func(h *Host) bool { return h.Events != nil })
 	voters := 0
@@ -152,7 +156,8 @@ func (s *State) isPartlyListedIn(servers []string) bool {
 	return named > 0 && named == len(servers) && named < len(s.voters())
 }
 
-// finishStore returns the step that backs up a restored cluster, or that compares it with the old backup, or nil.
+// finishStore returns the next step that involves the backup store, or nil. One such step takes a new backup of the
+// restored cluster. The other compares the restored cluster with the old backup.
 func (v *View) finishStore(s *source) *Step {
 	on := v.savers(s)
 	isComparable := v.hasDone(Restore) || v.hasDone(Save) && v.hasRestoredBackup()

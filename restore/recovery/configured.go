@@ -8,8 +8,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Configured identifies the cluster described by a configuration file that the user did not name explicitly. The keys
-// and the password in that file must not be sent to the hosts of another cluster.
+// Configured identifies the cluster that an etcdha configuration file describes. It is used if etcdha found that file by
+// itself, without the user naming it. The hosts being recovered may then belong to a different cluster, and must in that
+// case not receive the keys and the password in the file.
 type Configured struct {
 	File      string
 	IsHere    bool     // false if the local host runs the etcd of another cluster
@@ -48,7 +49,8 @@ func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	return v.Hosts
 }
 
-// seemsForeign reports whether an unconfirmed host shows signs of belonging to another cluster.
+// seemsForeign reports whether a host shows signs of belonging to another cluster. It is meant for a host that is not
+// already known to belong to the cluster c.
 func (c *Configured) seemsForeign(h *Host) bool {
 	if s := h.state(); s != nil && !s.Empty {
 		return true

@@ -27,8 +27,9 @@ type Plan struct {
 	view *View
 }
 
-// Overwritten returns a warning for each host whose intact data will be set aside when it joins. Such data has diverged
-// from the cluster, so revisions cannot show whether writes will be lost.
+// Overwritten returns a warning for each host that has intact etcd data, but will join the cluster as a new member. The
+// join sets that data aside. The host's data has diverged from the cluster's data, so comparing their revisions cannot
+// show whether writes will be lost.
 func (p *Plan) Overwritten() (all []string) {
 	s := p.view.source()
 	if !s.canUseOwnData() || p.view.GoesBack() { // p.Loss already covers a restore or rollback
@@ -151,8 +152,8 @@ func (p *Plan) covers(v *View, step *Step) bool {
 		return !slices.Contains(p.Abandoned, p.view.unreachableAt(u.Addresses...))
 	})
 
-	// If a restore is now needed, check that the approved plan has a restore. Checking only this step is not enough, because the
-	// steps that prepare a restore also occur in plans without a restore.
+	// If the recovery now needs a restore, the approved plan must include a restore. Looking up only the current step in
+	// the plan would miss this: the steps that precede a restore also occur in plans without a restore.
 	hasRestore := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
 	addsRestore := !v.source().canUseOwnData() && step.Commands != nil && !hasRestore
 
@@ -172,7 +173,9 @@ func (p *Plan) allows(step *Step, h *Host) bool {
 		return true
 	case step.Kind == Resume:
 		return h.Etcd.Enabled || p.hasStep(isHost, Resume, Rejoin)
-	case step.Kind == Mark: // missing Nodes are known only after the restore
+	// A plan cannot always predict a Mark step, because only the restored data shows which Nodes are missing. So an
+	// approved start of kube-apiserver also permits Mark.
+	case step.Kind == Mark:
 		return p.hasStep(isHost, Mark, StartAPIServer)
 	case step.Kind == Remove:
 		return len(filter(step.removes, p.removes)) == len(step.removes)

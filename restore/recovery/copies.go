@@ -26,7 +26,8 @@ func (v *View) ignoreCopies() {
 	}
 }
 
-// mayHaveCopy reports whether the host is not serving, and its data belongs to a member at a different address.
+// mayHaveCopy reports whether the host's etcd data may have been copied from another host. This is so if the host's etcd
+// is not serving, and the data belongs to a member whose address is not one of this host's addresses.
 func (h *Host) mayHaveCopy() bool {
 	d := h.Etcd.Data
 	if d == nil || d.Busy || h.Etcd.Serving != nil {

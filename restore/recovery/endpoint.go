@@ -18,8 +18,9 @@ type Endpoint struct {
 	Reason  string        `json:"reason,omitempty"`
 }
 
-// EndpointState is the outcome of an endpoint check. If hosts disagree, the highest value wins, because some load
-// balancers do not let a host reach itself.
+// EndpointState is the outcome of one host's check of the controlPlaneEndpoint. If the hosts get different outcomes, the
+// highest value counts. A failure on one host alone proves little, because some load balancers do not let a host reach
+// itself.
 type EndpointState int
 
 // The outcomes of an endpoint check.
@@ -101,10 +102,12 @@ func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.D
 	}
 }
 
-// guardEndpoint delays a step that writes through the controlPlaneEndpoint, as long as the endpoint points to another cluster. It
-// fails on timeout. The other cluster would accept the writes, because it trusts the same certificates.
+// guardEndpoint protects a step that writes to Kubernetes through the controlPlaneEndpoint. It waits for as long as that
+// endpoint leads to another cluster, and fails after a timeout. The other cluster would accept the step's writes, because
+// it trusts the same certificates.
 //
-// If the step runs on a new host, guardEndpoint also waits until the endpoint is confirmed to point to this cluster.
+// If the step runs on a new host, guardEndpoint is stricter: it waits until the endpoint is confirmed to lead to this
+// cluster.
 func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error {
 	if step.Kind != Mark && step.Kind != Rewire {
 		return nil
@@ -127,9 +130,10 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 		"point the controlPlaneEndpoint only at %s, and repeat the command", names(v.readyAPIServers()))
 }
 
-// EndpointTasks returns follow-up tasks for a failed endpoint check that does not fail the recovery. There are two such cases.
-// Operators often point the endpoint at new hosts only after the recovery. Also, a single host may be unable to reach itself
-// through a healthy load balancer.
+// EndpointTasks returns follow-up tasks for the operator if the check of the controlPlaneEndpoint has failed for a
+// possibly harmless reason. The recovery then still succeeds. There are two such reasons. After a recovery onto new hosts,
+// the operator may not have pointed the endpoint at those hosts yet. And if only one host ran the check, a healthy load
+// balancer may not let that host reach itself.
 func (v *View) EndpointTasks(e Endpoint) []Task {
 	switch ready := v.readyAPIServers(); {
 	case e.fails() && len(v.Target) > 0:
@@ -159,8 +163,8 @@ func (v *View) readyAPIServers() []*Host {
 	return v.where(func(h *Host) bool { return h.APIServer.Ready })
 }
 
-// recheckCommand returns a command that checks the endpoint again. The user's original command cannot be repeated after
-// a rollback.
+// recheckCommand returns a command with which the user can check the controlPlaneEndpoint again. It does not reuse the
+// user's original command, because a command that requested a rollback cannot be repeated.
 func (v *View) recheckCommand() string {
 	return "etcdha recover --hosts " + text.Quote(cmp.Or(first(v.readyAPIServers()), v.Hosts[0]).Destination)
 }

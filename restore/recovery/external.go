@@ -15,8 +15,9 @@ import (
 // isExternal reports whether the cluster is known to use an external etcd, which kubeadm does not manage.
 func (s *State) isExternal() bool { return len(s.KubeadmServers) > 0 }
 
-// checkTopologyIsKnown refuses to set up nodes if the new hosts run etcd under systemd and kubeadm's configuration is
-// unknown. kubeadm might point their kube-apiservers at the old etcd.
+// checkTopologyIsKnown refuses to set up control-plane nodes if two things hold: the new hosts run etcd under systemd, and
+// kubeadm's configuration cannot be read. That unknown configuration might make kubeadm point the nodes' kube-apiservers
+// at the old etcd.
 func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 	isKnown := s.isExternal() || !s.KubeadmUnread && s.UID != "" // UID is empty if the cluster uses another key prefix
 	units := v.where(func(h *Host) bool { return v.targetOf(h) != nil && h.Etcd.Service == membership.RenderSystemd })
@@ -30,7 +31,8 @@ func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 			"then set up each node yourself with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
 }
 
-// etcdHasOwnHosts reports whether a kube-apiserver runs on a host without etcd. If so, the hosts in --target run only etcd.
+// etcdHasOwnHosts reports whether etcd and kube-apiserver run on separate hosts. It concludes so if any kube-apiserver
+// runs on a host without etcd. In that case, the hosts that --target names are meant to run only etcd.
 func (v *View) etcdHasOwnHosts() bool {
 	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
 		usesOthers := h.APIServer.File != "" && !h.APIServer.Stacked
@@ -63,7 +65,9 @@ func (v *View) kubeadmHasLostServers(s *State, h *Host) bool {
 // rewire returns the command that sets the current members as the etcd servers of kube-apiserver and of kubeadm's configuration.
 func rewire(s *State) remote.Command {
 	args := []string{"--from-members", "--yes"}
-	if s.isExternal() { // a list with only the local member would be mistaken for a stacked etcd
+	// State explicitly that etcd is external. Otherwise, a server list with only the local member would be mistaken for a
+	// sign that etcd is stacked, that is, run by kubeadm on the control-plane nodes.
+	if s.isExternal() {
 		args = append(args, "--topology=external")
 	}
 	return etcdha("apiserver rewire", args...)

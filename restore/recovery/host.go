@@ -15,7 +15,7 @@ import (
 
 // Host is what one host reports about its etcd, its kube-apiserver and its backups.
 type Host struct {
-	Destination string   `json:"-"` // the name or address of the first login; identifies the host
+	Destination string   `json:"-"` // identifies the host: the name or address with which etcdha first logged in
 	Aliases     []string `json:"-"` // all names under which the host was reached
 	Named       bool     `json:"-"` // whether the user named the host
 	Unmovable   error    `json:"-"` // why [View.Moves] cannot be applied to the host
@@ -48,7 +48,8 @@ type Host struct {
 
 	MemberRecord *host.MemberRecord `json:"memberRecord,omitempty"`
 
-	// StrandedBackup is the newest backup in the directories of a retired host, or nil.
+	// StrandedBackup is set only for a host that has left the cluster. It is the newest backup in that host's local backup
+	// directories, or nil.
 	StrandedBackup *Backup `json:"-"`
 
 	Backup    *Backup `json:"backup,omitempty"`    // the backup that this host would restore
@@ -127,7 +128,8 @@ type Etcd struct {
 	DiskErr    *remote.Failure `json:"diskErr,omitempty"`    // a disk that etcd needs is full or read-only
 }
 
-// Events describes a host's member of the separate etcd cluster in which kube-apiserver stores events.
+// Events describes a host's member of a second etcd cluster. kube-apiserver uses that second cluster only to store
+// Kubernetes events.
 type Events struct {
 	Name     string   `json:"name"`
 	PeerURLs []string `json:"peerURLs"`
@@ -182,7 +184,7 @@ type Link struct {
 	State   LinkState `json:"state"`
 	Err     string    `json:"err,omitempty"`
 	Cluster uint64    `json:"cluster,omitempty"`
-	HasData bool      `json:"hasData,omitempty"` // the member has served before
+	HasData bool      `json:"hasData,omitempty"` // the probed member has run before, because it has published client URLs
 }
 
 // LinkState is the outcome of a request to a URL.

@@ -62,8 +62,9 @@ func (v *View) difference(a, b *Host) string {
 	return "different members"
 }
 
-// members returns the members of the host's cluster. It falls back to the host's own member if the list is damaged, or
-// if a restore with default flags has left only localhost in it.
+// members returns the member list of the host's cluster. In two cases the list is useless, and the result is only the
+// host's own member: the list is damaged, or its only entry is a member at localhost. A restore with default flags creates
+// such an entry.
 func (h *Host) members() []dbfile.Member {
 	listed := h.state().Members
 	isLocal := len(listed) == 1 && slices.ContainsFunc(listed[0].PeerURLs, etcdclient.OnLoopback)
@@ -113,7 +114,8 @@ func (v *View) CheckStore() error {
 		return nil
 	}
 
-	// Report an unreadable backup first, because its content might prove that it belongs to these hosts.
+	// If the backup is unreadable, report that error instead of the mismatch. The backup's content might prove that the
+	// backup does belong to these hosts.
 	if v.Backup.Content == nil && v.checkBackup() != nil {
 		return v.checkBackup()
 	}
@@ -143,7 +145,9 @@ func (v *View) findForeignHost() (_ *Host, why string) {
 		s := cmp.Or(h.state(), new(State))
 		if s.otherInstallation(stored) && !s.Empty {
 			rebuilt = true
-			if s.InstalledAt.Before(b.Started) { // the two installations existed at the same time
+			// If the host's Kubernetes was installed before the backup was taken, both installations existed at the same
+			// time. The host's installation then cannot be a rebuild of the backed-up one.
+			if s.InstalledAt.Before(b.Started) {
 				return h, "different installations of Kubernetes"
 			}
 		}

@@ -31,11 +31,11 @@ func (v *View) resume(s *source) *Step {
 // setAsideFlag is the flag that lets "etcdha member join" replace a member that has data.
 const setAsideFlag = "--set-aside"
 
-// resumeVoter returns the step that starts a stopped voter, or nil if h is nil.
+// resumeVoter returns the step that starts the stopped voter on h, or nil if h is nil.
 //
-// If the voter's db has none of the cluster's writes, the step may set the data aside and replace the member. Such a db is left
-// by an etcd that bootstrapped on an empty disk. Its files are intact and have the old member ID, but an etcd that uses them
-// exits when the leader contacts it.
+// The voter's db may have none of the cluster's writes, because its etcd bootstrapped a new cluster on an empty disk. Such
+// a db is intact and has the old member ID, but an etcd that starts with it exits when the leader makes contact. For such
+// a db, the step is allowed to set the data aside and replace the member.
 func (v *View) resumeVoter(h *Host, s *source) *Step {
 	const firstRevision = 1
 	switch {

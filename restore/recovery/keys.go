@@ -27,8 +27,9 @@ func (v *View) checkKeys(s *source) error {
 			"first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
 }
 
-// MissingKeys returns warnings about missing encryption keys for the restored objects. If the plan has no steps, the
-// warnings describe what would be missing after a loss of all disks.
+// MissingKeys returns warnings about the encryption keys that the restored objects need, but that are missing. A plan
+// without steps restores nothing. For such a plan, the warnings say which keys would be missing if the cluster lost all of
+// its disks.
 func (v *View) MissingKeys(p *Plan) []error {
 	stored := cmp.Or(v.Backup, new(Backup)).Content
 	restored := stored
@@ -92,8 +93,8 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 		return nil
 	}
 
-	// If the backup includes no host files, the user presumably stores the keys elsewhere. Remind the user of the keys only in a
-	// real recovery, not in a trial.
+	// If the backup includes no host files, the user presumably stores the encryption keys elsewhere. Remind the user of
+	// those keys only in a real recovery. Stay silent in a trial, which only checks whether a recovery would work.
 	if len(c.KeptFiles) == 0 && (isTrial || v.Backup.Files) {
 		return nil
 	}

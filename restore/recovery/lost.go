@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// findLost returns the loss of data that "etcdha status" would report for the cluster, or nil. A snapshot file is
-// treated as the newest backup in a store.
+// findLost returns the loss of data that "etcdha status" would report for the cluster, or nil. That check compares the
+// cluster with its backups. If the recovery uses a snapshot file, the file takes the place of the newest backup.
 func (v *View) findLost(s *source) *status.Lost {
 	b := v.Backup
 	isRestored := v.hasDone(Restore) || v.RolledBack() != nil
@@ -59,9 +59,11 @@ func (v *View) isOfOtherHosts(s *State) bool {
 
 // checkWorthRepairing refuses to repair a cluster whose data is older than the backup.
 //
-// Two repairs are allowed anyway if the cluster ID matches the backup. One is to start stopped members. The other is to bring
-// back the missing members of a cluster that has reached the backup's revision again. In both cases, the loss of data is reported
-// after the repair.
+// If the cluster has the same ID as the backup, two repairs are allowed anyway:
+//   - Starting the stopped members.
+//   - Bringing back missing members, if the cluster's revision has caught up with the backup's revision.
+//
+// In both cases, the loss of data is reported after the repair.
 func (v *View) checkWorthRepairing(s *source) error {
 	if v.Backup == nil || !s.canUseOwnData() || len(v.done) > 0 {
 		return nil

@@ -15,8 +15,9 @@ type Node struct {
 	Heard     time.Time `json:"heard"` // when its kubelet last renewed its lease
 }
 
-// DeadNodes returns the names of the control-plane Nodes that appear to be gone. Such a Node has a retired or unreached
-// host, has no etcd member, and has not renewed its lease since the given time.
+// DeadNodes returns the names of the control-plane Nodes that appear to be gone. A Node appears to be gone if all of these
+// hold: its host was not reached or has left the cluster, it has no etcd member, and it has not renewed its lease since
+// the given time.
 func (v *View) DeadNodes(nodes []Node, since time.Time) (names []string) {
 	members := v.source().state.Members
 	hosts := v.where(func(h *Host) bool { return !v.IsRetired(h) })

@@ -72,8 +72,9 @@ func (h *Host) linkErr(to *Host) error {
 	return nil
 }
 
-// checkUnreachablePeers returns an error if the given hosts cannot connect to enough peers for a quorum. It checks the
-// connections to the peers on hosts to which etcdha cannot log in.
+// checkUnreachablePeers returns an error if the hosts in group cannot connect to enough members to form a quorum. The
+// quorum may need members that run on hosts to which etcdha cannot log in. Such a member counts only if a host in group
+// can connect to its peer URL.
 func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
 	isConnected := func(m dbfile.Member) bool {
 		if !v.unreachableOf(m).isUpIn(s) {

@@ -162,8 +162,9 @@ func (v *View) hasRestored(s *source) bool {
 	return v.roster(s).Cluster != s.state.Cluster || v.hasDone(Restore)
 }
 
-// hasRestoredBackup reports whether the cluster was restored to the moment that v.Backup describes. An interrupted run
-// may have used a different --at, or may have taken a newer backup.
+// hasRestoredBackup reports whether the cluster was restored to the revision at which v.Backup and its change log end.
+// That is not certain if an earlier, interrupted run did the restore. That run may have used a different --at, or may have
+// taken a newer backup afterward.
 func (v *View) hasRestoredBackup() bool {
 	loss := v.Loss()
 	return loss != nil && v.Backup != nil && loss.Revision == v.storeEnd().Revision

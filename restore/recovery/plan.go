@@ -90,8 +90,8 @@ func salvageHint(h *Host) string {
 		h.Name, text.Quote(h.Etcd.DataDir))
 }
 
-// checkAllSeen returns an error if etcdha cannot inspect an etcd that may be serving or may have the data. --gone does
-// not override this check.
+// checkAllSeen returns an error if etcdha cannot inspect an etcd that may be serving clients or may hold the cluster's
+// data. The user cannot override this check by declaring the host lost with --gone.
 func (v *View) checkAllSeen() (err error) {
 	for _, h := range v.where(func(h *Host) bool { return h.observeErr() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))

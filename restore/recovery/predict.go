@@ -22,8 +22,8 @@ const maxSteps = 200
 // Plan predicts all steps of the recovery. It fails if any step would be refused, so that nothing is stopped for a
 // recovery that cannot finish.
 func (v *View) Plan() (*Plan, error) {
-	// Check that the hosts belong to one cluster before they get a shared roster. With that roster, two clusters would look like
-	// one.
+	// Check now that the hosts belong to one cluster. Later, the recovery stores the same member list (the [Roster]) on
+	// all hosts, and the hosts of two clusters could then no longer be told apart.
 	if err := v.checkIdentity(); err != nil {
 		return nil, err
 	}
@@ -61,8 +61,9 @@ func (v *View) Plan() (*Plan, error) {
 	return nil, fail.WithHint(errors.New("cannot find a recovery plan for the hosts' current state"), "see docs/disasters.md#by-hand")
 }
 
-// checkKeepsVoters refuses a rollback that would leave out a healthy voter. The argument is the predicted view after the last
-// step. A rollback that has already stopped etcd is allowed to continue.
+// checkKeepsVoters refuses a rollback after which a healthy voter would no longer be a voter. The parameter end is the
+// predicted state of the hosts after the last step. The check is skipped if the rollback has already stopped etcd, so that
+// such a rollback can finish.
 func (v *View) checkKeepsVoters(end *View) error {
 	before, after := v.source(), end.source()
 	if !v.GoesBack() || before.mode != modeServing && v.isPresentSaved(&before) {

@@ -46,7 +46,8 @@ func renew(h *Host) []remote.Command {
 	return append(commands, etcdha("host restart", append(running, "clients")...))
 }
 
-// rotate replaces the embedded certificate in kubelet's kubeconfig with the path of its rotating certificate.
+// rotate returns the commands that edit kubelet's kubeconfig. They replace the embedded client certificate with the path
+// of the certificate file that kubelet renews automatically.
 var rotate = always(kubeadmConfig("--node-only"), phase("kubelet-finalize", "all"))
 
 // kubeletHasExpired reports whether kubelet cannot start because its certificate expired while the host was off.

@@ -70,7 +70,8 @@ func (v *View) Faults() (all []error) {
 				h.Name, strings.Join(old, ", ")),
 				"if that is the newest data, stop etcd and rename the directory back to its original name"))
 		}
-		// Warn only after a restore. Without a restore, [View.Tasks] reports the removed host.
+		// Warn about the old data of a removed host only after a restore. If there was no restore, [View.Tasks] already
+		// reports that host.
 		if s := v.source(); h.Etcd.Data != nil && v.hasRestored(&s) && v.hasLeft(h, &s) {
 			all = append(all, fail.WithHint(fmt.Errorf("%s has left the cluster, and still has its old data", h.Name), advice.CleanUp))
 		}
@@ -190,7 +191,8 @@ func (v *View) describeServing(s *source) string {
 
 	var without []string
 	for _, m := range v.approvedRoster().Members {
-		// A restore with default flags leaves a member at localhost, which matches no host.
+		// Skip a member whose peer URL is on localhost, and which therefore cannot be matched to any host. A restore with
+		// default flags creates such a member.
 		hasNoHost := v.hostOf(m) == nil && slices.ContainsFunc(m.PeerURLs, etcdclient.OnLoopback)
 		if !m.IsLearner && !hasNoHost && !v.isUp(m, s) {
 			without = append(without, cmp.Or(m.Name, first(addressesOf(m))))

@@ -85,7 +85,8 @@ func (v *View) CurrentRollback() *Rollback {
 	})
 }
 
-// hasEnded reports whether a rollback has finished, or was abandoned for an ordinary recovery that restored the newest data.
+// hasEnded reports whether a rollback is over. A rollback is over if it has finished. It is also over if it was abandoned,
+// and an ordinary recovery has restored the newest data instead.
 func (v *View) hasEnded(r *Rollback) bool {
 	records := filter(v.recordedRollbacks(), func(last *Rollback) bool { return last.Above == r.Above && last.From == r.From })
 	if len(records) > 0 {
@@ -126,11 +127,11 @@ func (v *View) RolledBack() *Rollback {
 	return nil
 }
 
-// BeginRollback returns the value for [Options.Rollback]. It resumes an interrupted rollback to the same moment, or
-// else begins a new rollback. v must have the newest backup.
+// BeginRollback returns the value for [Options.Rollback]. If an interrupted rollback has the same target as wanted,
+// BeginRollback resumes that rollback. Otherwise it begins a new one. v.Backup must be the newest backup.
 //
-// The returned step, if not nil, takes a backup and should run at once, because the requested moment may exist only in
-// the live cluster.
+// If the returned step is not nil, the caller should run it at once. The step takes a backup, because so far the data for
+// the requested time may exist only in the live cluster.
 func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, error) {
 	s := v.source()
 	unfinished := v.CurrentRollback()
@@ -178,8 +179,9 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	return &wanted, step, err
 }
 
-// checkCanSave refuses a rollback if a key for new backups is missing. Without new backups, the rollback could not be
-// undone, and the newest backup would still hold the replaced data.
+// checkCanSave refuses a rollback if the key to encrypt or sign backups is missing. A rollback needs to take two backups.
+// The backup before the restore makes it possible to undo the rollback. The backup after the restore ensures that the
+// newest backup no longer holds the discarded data.
 func (v *View) checkCanSave() error {
 	if !v.lacksSaveKey() {
 		return nil
@@ -189,8 +191,8 @@ func (v *View) checkCanSave() error {
 		"pass the --encrypt-to and --sign-key that you use for backups, or run this on a host with the configuration and its keys")
 }
 
-// checkNotRepeated refuses to repeat the rollback that produced the current cluster. If --at is a duration, the same
-// duration is refused for one day.
+// checkNotRepeated refuses to repeat the rollback that produced the current cluster. If --at is a duration, it denotes a
+// different time in every run. The same duration then counts as a repetition for one day after the rollback.
 func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error {
 	for _, last := range filter(v.recordedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < unfinished.RosterLife
@@ -204,8 +206,9 @@ func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error
 	return nil
 }
 
-// checkNoRollback refuses an ordinary recovery of data that an interrupted rollback may already have replaced. The host
-// with the rolled-back data may be lost, or merely unreachable.
+// checkNoRollback refuses an ordinary recovery while a rollback is unfinished. The interrupted rollback may already have
+// restored its data on a host that is now lost, or merely unreachable. The ordinary recovery would then bring back the
+// data that the rollback has replaced.
 func (v *View) checkNoRollback(s *source) error {
 	r := v.CurrentRollback()
 	if !r.isPending(s) || s.mode == modeServing {
@@ -221,8 +224,8 @@ func (v *View) checkNoRollback(s *source) error {
 		r.At, RosterFile)
 }
 
-// checkNotReplaced refuses to recover data that an earlier rollback discarded. Such data can come from a store that
-// lacks the backups taken after the rollback.
+// checkNotReplaced refuses to recover data that an earlier rollback discarded. A recovery can come across such data if it
+// reads a backup store that has only the backups from before that rollback.
 func (v *View) checkNotReplaced(s *source) error {
 	// Compare times as well as IDs, because a later cluster can have the same ID.
 	seen := later(s.state.InstalledAt, cmp.Or(v.Backup, new(Backup)).Started)

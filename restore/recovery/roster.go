@@ -11,9 +11,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A Roster records the members that a cluster had when its recovery began. The hosts keep it in [RosterFile] until the
-// recovery ends. etcd's own list cannot serve this purpose: a restored cluster has only one member, and each voter
-// joins as a learner.
+// A Roster records the members that a cluster had when its recovery began. The hosts keep the Roster in [RosterFile] until
+// the recovery ends. etcd's own member list does not preserve this information: a restored cluster starts with only one
+// member, and the former voters rejoin as learners.
 type Roster struct {
 	Cluster    uint64          `json:"cluster"`
 	Members    []dbfile.Member `json:"members"`
@@ -26,7 +26,8 @@ type Roster struct {
 // RosterFile is the path of the JSON file in which a host stores the [Roster].
 const RosterFile = unfinished.RosterFile
 
-// roster merges the rosters stored on the hosts with the members of the source.
+// roster returns the cluster's members from before the recovery. It merges the [Roster] records on the hosts with the
+// member list of s, the data from which the cluster is recovered.
 func (v *View) roster(s *source) *Roster {
 	r := &Roster{APIServers: make(map[string]bool), Rollback: v.CurrentRollback(), Moves: v.Moves}
 	for _, h := range v.Hosts {
@@ -59,14 +60,14 @@ func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[str
 // isOf reports whether the roster was recorded for cluster s. r may be nil.
 func (r *Roster) isOf(s *State) bool { return r != nil && r.Cluster == s.Cluster }
 
-// replaces reports whether s is the old cluster that the recovery or its rollback replaces.
+// replaces reports whether s is the state of the old cluster, which the recovery or rollback recorded in r is replacing.
 func (r *Roster) replaces(s *State) bool {
 	return r.isOf(s) || r.Rollback != nil && r.Rollback.From == s.Cluster
 }
 
-// shouldVote reports whether the host should run a voter after the recovery. A host that ran a learner is not promoted to a
-// voter. A removed member is added again only if the user names its host and the cluster has a single member, as after
-// --force-new-cluster.
+// shouldVote reports whether the host should run a voter after the recovery. It returns false for a host that ran a
+// learner. It also returns false for a host whose member was removed, with one exception: the user has named the host, and
+// the cluster has only one member left. etcd's --force-new-cluster leaves a cluster in that state.
 func (v *View) shouldVote(h *Host, s *source) bool {
 	if len(v.Target) > 0 {
 		m := v.targetOf(h)
@@ -90,7 +91,9 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 	return isWanted && h.Etcd.Service != ""
 }
 
-// approvedRoster returns the roster to store once a plan is approved. It also has the members that the source does not list.
+// approvedRoster returns the [Roster] to store on the hosts once the user has approved a plan. Besides the members that
+// the recovered data lists, the result has the hosts that are to become voters, and unreachable members that may have
+// joined later.
 func (v *View) approvedRoster() *Roster {
 	s := v.source()
 	r := v.roster(&s)

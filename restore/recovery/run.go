@@ -15,8 +15,8 @@ import (
 
 // An Executor locks the hosts of a recovery, observes them, and runs commands on them.
 type Executor interface {
-	// Observe returns a view on which [View.Resolve] was called. The view includes the salvage result and the backup's
-	// content if a plan needs them.
+	// Observe returns the current state of the hosts as a [View], and has already called [View.Resolve] on it. If planning
+	// needs the result of a salvage or the content of the backup, the View includes them.
 	Observe(context.Context) (*View, error)
 
 	// Run runs the commands of a step on one host, and returns their output. If the connection is lost, the error is a
@@ -69,8 +69,9 @@ const (
 	maxAttempts = 3
 )
 
-// Observe returns a view that is stable enough for planning: no etcd is busy, and a second observation has confirmed
-// any obstacle.
+// Observe observes the hosts until their state is stable enough for planning. It waits until no etcd is loading or
+// changing its data. If a problem would block the plan or exclude a host, Observe looks a second time to confirm the
+// problem.
 func (r *Recovery) Observe(ctx context.Context) (*View, error) {
 	for confirmed := false; ; {
 		v, err := r.observe(ctx)
@@ -127,7 +128,9 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 			confirmed = false
 		case isDone && len(v.LeftOut()) == 0:
 			return v, r.finish(ctx, v)
-		case isDone && confirmed: // keep the roster, so that a later run can add the missing hosts
+		// No step is left, but some hosts could not be recovered. Leave the recorded member list (the roster) on the
+		// hosts, so that a later run can add the missing hosts.
+		case isDone && confirmed:
 			return v, nil
 		case !confirmed: // observe again: reports taken at different times may be inconsistent
 			v, err = r.Observe(ctx)
@@ -180,8 +183,8 @@ func (r *Recovery) markDone(ctx context.Context, v *View, k Kind, printed string
 	return r.Executor.SetRoster(ctx, v.withSaved(saved))
 }
 
-// approve asks the user to approve the plan, and stores the roster. It returns a fresh view, because the answer may
-// have taken a long time.
+// approve asks the user to approve the plan, and then records the cluster's members on the hosts as a [Roster]. The user
+// may take a long time to answer, so approve observes the hosts again and returns the new view.
 func (r *Recovery) approve(ctx context.Context, v *View) (_ *View, err error) {
 	r.plan, err = r.Approve(v, r.plan != nil)
 	if err != nil || len(r.plan.Steps) == 0 {
@@ -284,8 +287,8 @@ func (r *Recovery) tolerateFailure(k Kind, h *Host, err error) bool {
 	return k == StartAPIServer && r.attempts[attempt{k, h.Destination}] < maxAttempts
 }
 
-// runOnAll runs a step on all of its hosts concurrently. A step that is needed more than maxAttempts times fails, even
-// if its commands succeeded.
+// runOnAll runs a step on all of its hosts concurrently. It fails for a host on which the same kind of step has already
+// run maxAttempts times. This holds even if those runs succeeded, because they have evidently not fixed the problem.
 func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration) (string, []error) {
 	printed := make([]string, len(step.On))
 	errs := make([]error, len(step.On))
@@ -306,7 +309,8 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 	return strings.Join(printed, ""), errs
 }
 
-// wait observes the hosts until the callback returns no step.
+// wait observes the hosts repeatedly, and calls due with each new view. The function due returns the step that is still
+// being waited for. wait ends when due returns nil, or when that step's time limit has passed.
 func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ *View, err error) {
 	for began := r.Now(); err == nil; {
 		step := due(v)

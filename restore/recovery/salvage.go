@@ -10,8 +10,9 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// A Salvage builds a snapshot from copies of the data directories and from the backups. It runs before anything is
-// stopped, so that the plan can take its verdict into account.
+// A Salvage builds a snapshot from copies of the members' data directories and from the backups. It runs before the
+// recovery stops any program. The plan can therefore take into account how complete the snapshot is, which the field
+// Verdict says.
 type Salvage struct {
 	From []*Host
 	On   *Host
