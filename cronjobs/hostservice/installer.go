@@ -2,7 +2,7 @@
 // the service access to its stores, and copies the configuration and secrets from one host to another. Every step
 // preserves the results of earlier runs and is safe to repeat.
 //
-// It is not offered to other programs.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package hostservice
 
 import (

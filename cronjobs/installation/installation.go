@@ -7,7 +7,7 @@
 //   - It refers to no variables and no external secrets. This rule is checked again when an installation is opened,
 //     because an installation can be forged.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package installation
 
 import (

@@ -3,7 +3,7 @@
 // All stopping and starting of these programs goes through a [Control]. A [Service] uses a Control to start an etcd that
 // is joining a cluster. [Decide] and [Guarded] are pure functions.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package host
 
 import (

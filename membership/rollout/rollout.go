@@ -8,7 +8,7 @@
 // [Restarts] restarts the members one at a time with [membership.Restart]. It records its progress on the hosts,
 // because etcd may refuse writes.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package rollout
 
 import (

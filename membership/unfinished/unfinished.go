@@ -3,7 +3,7 @@
 // Each kind of work has its own record. A membership change is recorded in etcd, so that any host can continue it.
 // Restarts, recoveries and rewirings are recorded on the hosts, because etcd may be down. Unreadable records are ignored.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package unfinished
 
 import (

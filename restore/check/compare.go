@@ -1,7 +1,7 @@
 // Package check compares a restored cluster with the snapshot that it was restored from. It only reads, and allows for
 // what was written since the restore.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package check
 
 import (

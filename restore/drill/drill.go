@@ -2,7 +2,7 @@
 // a member, restarts an etcd, and salvages the remaining data after the loss of a majority. A client reads and
 // writes during each failure, so that the result shows the effect on the cluster's users.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package drill
 
 import (

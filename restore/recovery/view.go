@@ -14,7 +14,7 @@
 //   - etcd is never started if it could bootstrap a new cluster, and no kube-apiserver uses two clusters.
 //   - Only approved steps run. Old data is renamed, never deleted.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package recovery
 
 import (

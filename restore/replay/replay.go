@@ -7,7 +7,7 @@
 //
 // A [History] finds the [Moment] that a user asks for. [Follow] keeps a [Standby] up to date with the log.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package replay
 
 import (

@@ -10,7 +10,7 @@
 // A log is useless without a backup to replay it on, so a capture also monitors the backups in the store. It takes a new
 // backup if no backup connects to the log, if the newest backup uses other keys, or if users or roles have changed.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package capture
 
 import (

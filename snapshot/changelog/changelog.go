@@ -7,7 +7,7 @@
 // of two competing writers can create the object. [Log.Merge] later concatenates segments into larger objects. Merging
 // does not change their bytes, so it needs no decryption key. docs/store-format.md describes the format.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package changelog
 
 import (

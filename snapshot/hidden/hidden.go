@@ -4,7 +4,7 @@
 // behind a delete marker. etcdha never modifies its objects, so the oldest version is the original. A prune never deletes
 // a locked backup, so a backup that was hidden while locked has been tampered with. The package never modifies the store.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package hidden
 
 import (

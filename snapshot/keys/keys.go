@@ -1,6 +1,6 @@
 // Package keys loads the encryption and signature keys that a user specifies in flags or in the daemon's configuration.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package keys
 
 import (

@@ -3,7 +3,7 @@
 //
 // Built-in types are decoded by Kubernetes' own scheme. Custom resources stay as they are.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package kubernetes
 
 import (

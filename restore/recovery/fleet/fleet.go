@@ -1,7 +1,7 @@
 // Package fleet implements [recovery.Executor] over ssh. It locks each host before observing it, and discovers further
 // hosts from the reports.
 //
-// It is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package fleet
 
 import (

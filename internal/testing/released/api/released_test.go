@@ -99,7 +99,7 @@ func saysNotOffered(t *testing.T, p compiled) bool {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Contains(file.Doc.Text(), "\nIt is not offered to other programs")
+		return strings.Contains(file.Doc.Text(), "\nThis package is not offered to other programs")
 	})
 }
 
