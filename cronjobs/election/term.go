@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// Reasons for the end of a term.
+// Reasons why an instance stops being the active one.
 var (
 	errReturned   = errors.New("its work is done")
 	errHandover   = errors.New("another instance is preferred")
@@ -19,8 +19,8 @@ var (
 	errNotFirst   = errors.New("an etcd alarm is blocking the election, and the fallback rules no longer select this instance")
 )
 
-// serve runs a term under the lock, and then releases the lock. After a handover it waits, so that another instance gets the
-// lock first.
+// serve runs one term (a period in which this instance is active) while holding the election lock, and then releases the
+// lock. If the term ended in a handover, serve then sleeps so that another instance can take the lock first.
 func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Context, Term)) {
 	why := e.waitForUnlockedTerms(ctx)
 	if why == nil {
@@ -36,35 +36,39 @@ func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Contex
 	}
 }
 
-// waitForUnlockedTerms waits until no other instance can still be active without the lock. Such an instance checks the lock in
-// each retry period, and stops after a lease duration if the checks fail.
+// waitForUnlockedTerms waits until any instance that became active without the election lock has stopped. An instance may
+// become active without the lock while an etcd alarm blocks locking. That instance checks in each retry period whether
+// someone has taken the lock. If the checks fail, it stops after one lease duration.
 //
-// The wait is necessary even if etcd has no alarm now, because an alarm may have just ended. etcd cannot tell how recently that
-// happened, because its history has revisions but no timestamps.
+// The wait is necessary even if etcd has no alarm now, because an alarm may have just ended. etcd cannot tell when an
+// alarm ended, because its history has revisions but no timestamps.
 func (e *Elector) waitForUnlockedTerms(ctx context.Context) error {
 	e.noteLockTaken()
 	return timer.Sleep(ctx, e.unlockedTermsEnd.Sub(e.o.Now()))
 }
 
-// noteLockTaken is called when some instance is seen to hold the election lock. From then on, no instance can become active
-// without the lock. noteLockTaken records when any instance that already is active without it must have stopped.
+// noteLockTaken is called when some instance is seen to hold the election lock. During an earlier etcd alarm, another
+// instance may have become active without the lock. No instance can do so once the lock is held. noteLockTaken records
+// the time by which an instance that is still active without the lock must have stopped.
 func (e *Elector) noteLockTaken() {
 	if e.unlockedTermsEnd.IsZero() {
 		e.unlockedTermsEnd = e.o.Now().Add(e.o.LeaseDuration)
 	}
 }
 
-// termLease is the right of an instance to be active: either a [Lock] or a [precedence].
+// termLease is an instance's time-limited permission to be active. It is normally the election [Lock]. While an etcd
+// alarm blocks that lock, it is a [precedence].
 type termLease interface {
 	Held(d time.Duration) error
 }
 
-// term runs one term by calling lead, and returns the reason why the term ended. It cancels the context of lead when the lease
-// was not renewed within the renew deadline, or when watch returns.
+// term makes this instance active, calls lead, and returns the reason why the instance stopped being active. It cancels
+// the context passed to lead when watch returns, or when the lease was not renewed within the renew deadline.
 func (e *Elector) term(
 	ctx context.Context, lease termLease, unlocked bool, lead func(context.Context, Term), watch func(context.Context) error,
 ) error {
-	if err := lease.Held(e.stopMargin()); err != nil { // for example after the host was suspended
+	// The lease may already have run out, for example if the host was suspended.
+	if err := lease.Held(e.stopMargin()); err != nil {
 		return err
 	}
 
@@ -77,13 +81,15 @@ func (e *Elector) term(
 	var guards sync.WaitGroup
 	guards.Go(func() { end(e.catchPanic(func() error { return e.watchLease(ctx, lease) })) })
 	guards.Go(func() { end(e.catchPanic(func() error { return watch(ctx) })) })
-	guards.Go(func() { // logs the end at once, since lead may take longer to return
+	// Log as soon as ctx is canceled, because the lead callback may take a while to return.
+	guards.Go(func() {
 		<-ctx.Done()
 		e.o.Log.Info("this instance is no longer active", "why", context.Cause(ctx))
 	})
 
 	mayAct := func() error {
-		// Check ctx as well as the lease. After the term has ended, the lock can stay valid until the lead callback returns.
+		// Check ctx as well as the lease. Canceling ctx ends this instance's time as the active one, but the lease can
+		// stay valid until the lead callback returns.
 		if ctx.Err() != nil {
 			return fmt.Errorf("this instance is no longer active: %w", context.Cause(ctx))
 		}
@@ -102,8 +108,8 @@ func (e *Elector) term(
 	return context.Cause(ctx)
 }
 
-// watchLease watches the lease of a term, and returns an error just before the renew deadline passes. It never sleeps longer than
-// the lease is known to be valid.
+// watchLease polls the lease that lets this instance be active. It returns an error just before the deadline for renewing
+// the lease passes. Between polls, it sleeps only for as long as the lease is known to stay valid.
 func (e *Elector) watchLease(ctx context.Context, lease termLease) error {
 	for {
 		err := lease.Held(e.stopMargin() + e.o.RetryPeriod)

@@ -60,7 +60,8 @@ func (f Finding) brief() string {
 	return f.Text
 }
 
-// briefOf returns the short sentence for a finding. It does not call quorum lost if this host is only cut off from the others.
+// briefOf returns a one-sentence summary of a finding. If this host sees no quorum only because it cannot reach the other
+// members, the summary says "cut off" instead of reporting a lost quorum.
 func (j *judgement) briefOf(f Finding) string {
 	if f.Code == finding.QuorumLost && j.Remedies.CutOff != "" {
 		return "this host is cut off"

@@ -13,17 +13,18 @@ import (
 type Capture struct {
 	Store     string
 	Complete  time.Time // the store has all changes before this time; zero if not known yet
-	Err, Hint string    // why nothing is captured now
+	Err, Hint string    // why changes are not being written to the store, and what to do
 	Refused   bool      // the error persists until someone changes the configuration or the store
-	Damage    string    // the newest damage that the capture has found in the log, or ""
+	Damage    string    // the most recent damage that this task found in the change log, or ""
 }
 
-// Log is the observed state of a store's change log. It covers only the lineage of the store's newest backup.
+// Log is the observed state of a store's change log. A store has a separate log for each history of the cluster, and a
+// restore starts a new history. Log covers only the history that the store's newest backup belongs to.
 type Log struct {
-	Read   time.Time // when the log was read; zero if never, or if capture is off for the store
+	Read   time.Time // when the log was read; zero if never, or if the store is not set to receive changes
 	Period           // the newest period that allows a point-in-time restore; zero if nothing was captured
-	Locked time.Time // time of the newest change that an object lock is known to protect, or zero
-	Holes  []Period  // gaps between the captured periods, oldest first
+	Locked time.Time // an object lock is known to protect the log up to this time; zero if unknown
+	Holes  []Period  // periods that the log does not cover, oldest first
 	Damage string    // describes the newest damage in the log, if any
 	Broken bool      // the newest changes cannot be restored, because no backup exists to replay them onto
 	Err    string    // why the last read failed; the other fields then come from an earlier read
@@ -31,7 +32,8 @@ type Log struct {
 	Followers []Follower
 }
 
-// Follower is the last report of a host that keeps a standby db at a second site.
+// Follower is the last status report from a host that runs "etcdha restore follow". Such a host keeps a standby copy of
+// etcd's database up to date at a second site.
 type Follower struct {
 	Name     string
 	Reported time.Time
@@ -40,19 +42,20 @@ type Follower struct {
 	Problem  string // why the standby db was outdated or unverified; empty if it was fine
 }
 
-// maxLag is how far a change log may trail the cluster before it counts as behind. Two normal delays must stay below this
-// limit: another daemon taking over the writing of the log, and the one-minute pause between writes to the log of an idle
-// cluster.
+// maxLag is how far a change log may trail the cluster before it counts as behind. The value must exceed two delays that
+// occur in normal operation. One is the time that another daemon needs to take over writing the log. The other occurs in
+// an idle cluster, whose log is written only once a minute.
 const maxLag = 2 * time.Minute
 
-// Behind reports whether the log had fallen behind when it was read, or was empty.
+// Behind reports whether the log was empty or more than maxLag out of date when it was last read.
 func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
 // Coverage describes how up to date the change log in one store is, as far as this instance knows.
 type Coverage struct {
-	// Capture is the state of the task that writes the change log. Two of its fields also use data from Log.
-	// Capture.Damage includes damage that was found when the log was read. On a daemon that does not run the task,
-	// Capture.Complete is the time at which the stored log ends.
+	// Capture is the state of the task that writes the change log, with two additions from reading the stored log:
+	//
+	//   - Damage also includes damage that was found during that read.
+	//   - On a daemon that does not run the task, Complete is the time at which the stored log ends.
 	Capture
 
 	Log *Log
@@ -67,7 +70,7 @@ type Coverage struct {
 	Restorable time.Time
 }
 
-// Coverages returns the coverage of each capture.
+// Coverages reports how up to date the change log is in each store that receives one.
 func (c *Cluster) Coverages(now time.Time) []Coverage {
 	var all []Coverage
 	for _, capture := range c.Captures {
@@ -82,8 +85,8 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v := Coverage{Capture: capture, Log: &s.Log}
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
 
-	// If the stored log is broken or empty, the task that writes changes may be writing them to the log of another
-	// lineage (another history of the cluster). Ignore the progress that the task reports.
+	// Ignore the progress that the log's writer reports if the log that was read is broken or empty. The writer may be
+	// appending to a different log, which belongs to another history of the cluster.
 	isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero()
 	if s.Log.Broken || isEmpty {
 		v.Complete = time.Time{}
@@ -112,8 +115,8 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 }
 
 // clockTolerance is the expected difference between clocks that NTP synchronizes. A timestamp that is more than
-// clockTolerance in the future comes from a wrong clock. It is ignored when estimating how much recent data a restore
-// would lose.
+// clockTolerance in the future comes from a wrong clock. The estimate of how much data a restore would lose ignores such
+// timestamps.
 const clockTolerance = time.Second
 
 // restorable returns the newest point in time that can be restored from s, or zero if that is unknown. The parameter
@@ -162,7 +165,7 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 	return newest
 }
 
-// restartLag is how far a change log may fall behind while the daemon's host reboots.
+// restartLag is the longest delay of a change log that a reboot of the daemon's host can explain.
 const restartLag = 10 * time.Minute
 
 // code returns the finding code for a change log that is behind.

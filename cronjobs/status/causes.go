@@ -10,14 +10,15 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Cause is one problem as shown to the user. It combines a root reason with all reasons that are its consequences.
+// Cause is one problem as shown to the user. It groups an underlying problem with all other problems that result from it.
 type Cause struct {
 	Reason
 	Details []string // lines to show between the text and the hint
 	Down    []string // members that do not answer because of this problem
 }
 
-// topic says what a reason is about, for [finding.Group].
+// topic identifies the kind of a problem and the things that it affects. [finding.Group] uses topics to group related
+// problems.
 type topic struct {
 	code     string
 	subjects []string
@@ -28,8 +29,8 @@ func (j *judgement) setTopic(code string, subjects ...string) {
 	j.topics[len(j.topics)-1] = topic{code, finding.Subjects(subjects...)}
 }
 
-// setNotYet marks the most recently added reason as normal for a daemon that has just started. It does nothing unless
-// that reason has the level Warning.
+// setNotYet marks the most recently added problem as one that is normal just after the daemon has started. It marks only
+// problems of the level Warning.
 func (j *judgement) setNotYet() {
 	if j.reasons[len(j.reasons)-1].Level == Warning {
 		j.setTopic(finding.NotYet)
@@ -57,7 +58,8 @@ func (c Certificate) code(now time.Time) string {
 	return finding.CertificateExpired
 }
 
-// causes groups the reasons by their root cause. Call it before sorting j.reasons, because j.topics has the unsorted order.
+// causes groups j.reasons by their root cause. Call it before sorting j.reasons: j.topics[i] describes j.reasons[i], and
+// sorting would break that pairing.
 func (j *judgement) causes() (all []Cause) {
 	reasons := slices.Clone(j.reasons)
 	topics := slices.Clone(j.topics)
@@ -124,8 +126,8 @@ func newCause(root Reason, group finding.Cause, facts []finding.Fact) Cause {
 	return c
 }
 
-// shortQuorumLost returns a copy of r, which reports a lost quorum, with a shorter text and hint. The details for a
-// manual recovery remain available in the finding that r was built from.
+// shortQuorumLost takes a reason r that reports a lost quorum, and returns a copy with a shorter text and hint. The copy
+// omits the details for a manual recovery. Those remain available in j.Findings.
 func (j *judgement) shortQuorumLost(r Reason) Reason {
 	var unreachable []string
 	for _, m := range j.Members {
@@ -144,8 +146,8 @@ func (j *judgement) shortQuorumLost(r Reason) Reason {
 	if len(unreachable) > 0 {
 		r.Summary += ": no answer from " + strings.Join(unreachable, ", ")
 	}
-	// Advise starting the stopped members, unless an etcdha command is at work. A running recovery stops members on
-	// purpose.
+	// Advise the user to start the stopped members, unless an etcdha command is working on the members. That command may
+	// be a recovery, which stops members on purpose.
 	if len(unreachable) > 0 && !j.HasPlannedWork {
 		r.Hint = advice.StartMajority + "\notherwise, " + r.Hint
 	}
@@ -153,11 +155,12 @@ func (j *judgement) shortQuorumLost(r Reason) Reason {
 	return r
 }
 
-// startupPeriod is how long a daemon counts as just started. It allows for an election and for the first captured changes.
+// startupPeriod is how long a daemon counts as just started. It is long enough for the daemons to elect the active one,
+// and for that daemon to write the first etcd changes to a store.
 const startupPeriod = time.Minute
 
-// hasJustStarted reports whether this process, or another daemon of the cluster, has just started. Another daemon counts
-// only if it is the active daemon, which runs the jobs, or if no daemon is known to be active.
+// hasJustStarted reports whether this daemon, or the daemon that runs the cluster's jobs, has just started. If no daemon
+// is known to run the jobs, a recent start of any of the cluster's daemons counts.
 func (j *judgement) hasJustStarted() bool {
 	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startupPeriod }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Daemon is an instance that is active for a cluster, or ready to take over.
+// Daemon is an etcdha daemon that either runs a cluster's jobs or is ready to take them over.
 type Daemon struct {
 	Name string
 
@@ -38,8 +38,8 @@ func (all Daemons) String() string {
 	return strings.Join(names, ", ")
 }
 
-// OnlyHost returns the name of the host if all daemons run on one host, and "" otherwise. It also compares the member
-// IDs, because two hosts can have the same name.
+// OnlyHost returns the name of the host if all daemons run on one host, and "" otherwise. Two hosts can have the same
+// name, so the daemons must also report the same ID for their local etcd member.
 func (all Daemons) OnlyHost() string {
 	if len(all) == 0 || slices.ContainsFunc(all, func(d Daemon) bool { return d.Host != all[0].Host || d.Member != all[0].Member }) {
 		return ""
@@ -80,8 +80,9 @@ func (j *judgement) checkDaemons() {
 // copyKeysHint is the remedy for hosts with different keys.
 const copyKeysHint = "to copy the keys to the other hosts, run this on a host that has the correct keys: etcdha init --hosts HOST"
 
-// checkDaemonKeys adds a danger if the daemons encrypt to different keys, which means that a daemon has missed a key change.
-// That daemon cannot detect the problem from the backups that it writes itself.
+// checkDaemonKeys reports a danger if the daemons encrypt backups to different keys. This means that one daemon has
+// missed a key change. The daemons' keys must be compared, because the outdated daemon cannot see the problem in its own
+// backups.
 func (j *judgement) checkDaemonKeys() {
 	byKeys := make(map[string]Daemons)
 	for _, d := range j.KnownDaemons() {

@@ -25,13 +25,17 @@ type DiskState struct {
 }
 
 const (
-	// A disk is low on space if less than 1/lowShare (20 %) of it is free, because kubelet starts to evict pods at 15 %.
-	// A disk without kubelet may be fuller: it is fine as long as both ampleSpace bytes and 1/lowestShare (5 %) are free.
+	// These constants set how much of a disk must be free. lowShare and lowestShare are divisors of the disk's size.
+	//
+	// On a disk that kubelet uses, 20 % (size/lowShare) must be free, because kubelet starts to evict pods at 15 %.
+	//
+	// On other disks, ampleSpace bytes are enough even if that is less than 20 %. However, at least 5 %
+	// (size/lowestShare) must always be free.
 	lowShare, lowestShare = 5, 20
 	ampleSpace            = 5 << 30
 
-	// spareCopies is the number of snapshot copies that must fit in a disk's free space. They are the temporary file of a
-	// running backup, the stored form of that backup, and the next backup.
+	// spareCopies is the number of etcd snapshots that must fit in a disk's free space. A running backup needs room for
+	// two: its temporary file and the copy that it stores. The third is for the next backup.
 	spareCopies = 3
 )
 
@@ -72,7 +76,8 @@ func (c *Cluster) Disks() (all []DiskState) {
 
 // checkDisks adds a warning for each disk that is low on space.
 //
-// The level is never Danger. The danger alert needs the same verdict from all instances, but each instance sees different disks.
+// A low disk never raises the level to Danger. The alert for Danger fires only if all daemons report that level, and each
+// daemon sees only the disks of its own host.
 func (j *judgement) checkDisks() {
 	for _, d := range j.Disks() {
 		if !d.IsLow {

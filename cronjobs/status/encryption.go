@@ -2,12 +2,12 @@ package status
 
 import "github.com/etcdha/etcdha/internal/node/installer"
 
-// Encryption returns the result of the encryption check in the rehearsal of the newest rehearsed backup. That check tests
-// whether the files saved with the backup can decrypt its Kubernetes objects. The result's Verdict is empty if no
-// rehearsal has found objects that are encrypted at rest.
+// Encryption reports whether the files saved with a backup can decrypt the backup's Kubernetes objects. A rehearsal (a
+// test restore) checks this, and Encryption returns the result for the newest rehearsed backup. The result's Verdict is
+// empty if no rehearsal has found objects that are encrypted at rest.
 //
-// If a rehearsal found an encryption key missing, Encryption keeps returning that result. Only the rehearsal of a newer
-// backup replaces the result, and only if that rehearsal could read and check the saved files.
+// If a rehearsal found that an encryption key is missing, Encryption keeps returning that result. The result changes only
+// after the rehearsal of a newer backup has been able to read and check the saved files.
 func (c *Cluster) Encryption() Stage {
 	if b := c.encryptionBackup(); b != nil {
 		return b.Encryption
@@ -15,7 +15,7 @@ func (c *Cluster) Encryption() Stage {
 	return Stage{}
 }
 
-// encryptionBackup returns the backup whose rehearsal result [Cluster.Encryption] returns, or nil.
+// encryptionBackup selects the backup that [Cluster.Encryption] reports on. It returns nil if there is none.
 func (c *Cluster) encryptionBackup() *Backup {
 	var checked *Backup
 	for i := range c.Stores {
@@ -34,8 +34,9 @@ func (c *Cluster) encryptionBackup() *Backup {
 	return c.Latest(Rehearsed)
 }
 
-// checkEncryption adds a danger if the backups lack the keys to decrypt Secrets after the loss of all hosts. It does not
-// warn about Secrets that are encrypted through a KMS. Those Secrets depend on the KMS whatever a backup contains.
+// checkEncryption reports a danger if the backups lack the keys that would be needed to decrypt Secrets after the loss of
+// all hosts. It ignores Secrets that are encrypted through a KMS, because decrypting them needs the KMS no matter what a
+// backup contains.
 func (j *judgement) checkEncryption() {
 	if b := j.encryptionBackup(); b != nil && b.Encryption.LacksKeys {
 		j.addWithError(Danger, installer.KeepKeys, b.Encryption.Detail,

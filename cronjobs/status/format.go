@@ -9,8 +9,8 @@ import (
 // day is always 24 hours long, because all times are in UTC.
 const day = 24 * time.Hour
 
-// Age formats a duration in words, such as "3 hours", and rounds down. It uses hours and days only for two or more of
-// them, which keeps the rounding error small.
+// Age formats a duration in words, such as "3 hours", and rounds down. To keep the rounding error small, it uses minutes
+// for durations from one minute up to two hours, and hours up to two days.
 func Age(d time.Duration) string {
 	length, name := unit(d)
 	return english.Plural(int(d/length), name, "")

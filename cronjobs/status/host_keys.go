@@ -19,8 +19,9 @@ func (c *Cluster) missingHostKeys() string {
 	return ""
 }
 
-// KeysNote returns a note about the keys that a new host would not get from the newest backup, or "". Missing keys do
-// not cause a warning, because many users store them elsewhere.
+// KeysNote returns a note that names the control plane keys missing from the newest backup, or "" if there is nothing to
+// note. A replacement host would need these keys. This is a note rather than a warning, because many users store the keys
+// elsewhere.
 func (c *Cluster) KeysNote() string {
 	lacks := c.missingHostKeys()
 	if lacks == "" {

@@ -19,7 +19,7 @@ type Level int
 const (
 	Safe    Level = iota // everything is as configured
 	Warning              // nothing is lost yet, but redundancy or a verification is missing
-	Danger               // data would be lost now, or the cluster does not serve requests
+	Danger               // a failure now would lose data, or the cluster does not serve requests
 )
 
 // String returns the level as one word.
@@ -66,7 +66,8 @@ func Judge(c Cluster, now time.Time) Verdict {
 	}
 	j.checkDataLoss()
 	j.checkMembers()
-	// The emergency backup is a consequence of the lost quorum, so it is listed after the problems of the members.
+	// When quorum is lost, the daemon takes an emergency backup of its local member. Report that backup after the
+	// members' problems, because it is only a consequence of them.
 	if j.QuorumLost(now) {
 		j.checkEmergencyBackup()
 	}
@@ -88,7 +89,8 @@ func Judge(c Cluster, now time.Time) Verdict {
 
 	causes := j.causes()
 
-	// The sort is stable, because the problems were added in the order in which the user should solve them.
+	// Use a stable sort to keep the order within each level. The checks above added the problems in the order in which
+	// the user should solve them.
 	slices.SortStableFunc(j.reasons, func(a, b Reason) int { return cmp.Compare(b.Level, a.Level) })
 
 	v := Verdict{Reasons: j.reasons, Causes: causes}
@@ -117,13 +119,14 @@ const (
 	// schedule neither a verify job nor a rehearse job.
 	unprovenWarning = 30 * day
 
-	// Stale is the age at which an observation of the members or of a store becomes outdated. Every daemon observes once
-	// a minute, so this age means that several observations were missed. A daemon also counts as hung if it has made no
-	// observation within Stale after its start.
+	// Stale is how long the daemon relies on its last reading of the members or of a store. The daemon takes these
+	// readings once a minute, so a reading older than Stale means that it has missed several. Stale is also the time that
+	// a newly started daemon gets for its first reading before it counts as hung.
 	Stale = 5 * time.Minute
 
-	// handoverTimeout is how long a cluster may have no daemon that runs its jobs before the verdict becomes Danger. It
-	// allows time for the daemons to elect a new active daemon, for etcd to elect a leader, and for the next observation.
+	// handoverTimeout is how long a cluster's jobs may be left without a daemon before the verdict becomes Danger. It
+	// leaves time for etcd to elect a leader, for the daemons to elect which of them runs the jobs, and for this daemon
+	// to observe the result.
 	handoverTimeout = 2 * time.Minute
 )
 
@@ -139,7 +142,8 @@ func (j *judgement) add(l Level, hint, format string, args ...any) {
 	j.addWithError(l, hint, "", format, args...)
 }
 
-// addWithError adds a reason, and appends the error message cause to its text. The cause may be empty.
+// addWithError records a problem. The parameter cause is an optional error message, which is appended to the problem's
+// text.
 func (j *judgement) addWithError(l Level, hint, cause, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	j.reasons = append(j.reasons, Reason{
@@ -151,7 +155,8 @@ func (j *judgement) addWithError(l Level, hint, cause, format string, args ...an
 // setKind sets the kind of the most recently added reason.
 func (j *judgement) setKind(kind string) { j.reasons[len(j.reasons)-1].Kind = kind }
 
-// checkLeaderless adds a reason if the local member has no leader. It is called only if the cluster is not known to have lost quorum.
+// checkLeaderless reports a problem if the member on this host has no leader. [Judge] skips this check if the whole
+// cluster is known to have lost quorum.
 func (j *judgement) checkLeaderless() {
 	e := j.Emergency
 	if e == nil {
@@ -264,7 +269,7 @@ func (j *judgement) addEmptyDataDir() {
 	j.setTopic(finding.EtcdDown)
 }
 
-// checkQuorum adds reasons for quorum problems that no finding already describes.
+// checkQuorum reports quorum problems, except for those that j.Findings already describes.
 func (j *judgement) checkQuorum() {
 	isAtLimit := j.Margin == 0 && j.voterCount() > 1
 
@@ -284,8 +289,8 @@ func (j *judgement) checkQuorum() {
 	}
 }
 
-// checkQuotas adds a reason for each database that is near its quota. It omits reasons of level Warning if the findings
-// about the members already include a quota warning.
+// checkQuotas reports each database that is near its quota. If j.Findings already contains a quota warning, checkQuotas
+// reports only the databases that are full enough for the level Danger.
 func (j *judgement) checkQuotas() {
 	if !j.InSight(j.now) {
 		return
@@ -363,7 +368,8 @@ func (j *judgement) checkJobs() {
 			j.setTopic(failureCode(job))
 		}
 
-		// Skip overdue snapshot, verify and rehearse jobs if the checks of the backups already report them.
+		// Do not repeat what checkBackups reports. It covers an overdue snapshot job. It also covers a verify or rehearse
+		// job for which isProofOverdue is true.
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.isProofOverdue(job) {
 			j.add(Warning, j.manualRunHint(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 			j.setBrief(string(job.Name) + " is overdue")
@@ -415,7 +421,7 @@ func (j *judgement) isAlmostFull(member string) bool {
 	return slices.ContainsFunc(j.Members, func(m Member) bool { return m.label() == member && m.Fullness() == Danger })
 }
 
-// Fullness returns the level for the size of the member's database relative to its quota.
+// Fullness returns Safe, Warning or Danger, depending on how much of its quota the member's database uses.
 func (m Member) Fullness() Level {
 	switch share := m.quotaUsage(); {
 	case share >= quotaDanger:
@@ -447,7 +453,7 @@ func (m Member) quotaUsage() float64 {
 
 func (m Member) label() string { return cmp.Or(m.Name, m.ID) }
 
-// withPrefix returns separator and text, or "" if text is empty.
+// withPrefix returns separator + text. It returns "" if text is empty.
 func withPrefix(separator, text string) string {
 	if text == "" {
 		return ""

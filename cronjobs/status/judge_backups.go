@@ -98,7 +98,8 @@ func (b *Backup) Proven() time.Time {
 
 // checkBackups adds reasons if backups are missing, too old, unverified or damaged.
 func (j *judgement) checkBackups() {
-	// Failed runs of verify-foreign are reported with the other failed jobs.
+	// If another tool takes the backups, warn only if none of them has been verified yet. checkJobs reports failed runs
+	// of the job that verifies them.
 	if job := j.Foreign(); job != nil {
 		if job.Last == nil {
 			j.add(Warning, ByHand(job.Name), "no snapshot from the other backup tool has been verified yet")
@@ -278,8 +279,8 @@ func (j *judgement) checkStores() {
 			j.setNotYet()
 			continue // the store's backups are unknown
 		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now):
-			// Warn only if the members were checked recently. Otherwise, checkMembers already reports that the daemon's
-			// data is outdated.
+			// The last read of this store is outdated. This case requires a recent check of the members. If that check is
+			// outdated too, checkMembers already reports that the daemon's information is old.
 			j.add(Warning, daemonLogHint, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
 

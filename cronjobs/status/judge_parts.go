@@ -8,23 +8,23 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// The functions in this file let the audit run individual checks of the verdict.
+// The functions in this file each run one part of [Judge], so that the audit job can use these checks individually.
 
-// JudgeData runs only the checks of [Judge] for data that is missing from the cluster or from its newest backup.
+// JudgeData runs one part of [Judge]: it checks whether the cluster or its newest backup lacks data.
 func JudgeData(c Cluster, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	j.checkDataLoss()
 	return j.reasons
 }
 
-// JudgeDaemons runs only the check of [Judge] that daemons run on more than one host.
+// JudgeDaemons runs one part of [Judge]: it checks whether daemons run on more than one host.
 func JudgeDaemons(c Cluster, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	j.checkDaemons()
 	return j.reasons
 }
 
-// JudgeEncryption runs only the check of [Judge] that the backups contain the keys for decrypting Secrets.
+// JudgeEncryption runs one part of [Judge]: it checks whether the backups contain the keys for decrypting Secrets.
 func JudgeEncryption(c Cluster) []Reason {
 	j := &judgement{Cluster: &c}
 	j.checkEncryption()
@@ -95,8 +95,8 @@ func (j *judgement) isOverdueInAllStores() bool {
 	return true
 }
 
-// otherHostHint returns a hint that the newest backups may be on the host of the active instance. It returns "" unless
-// all stores are directories and another instance is active.
+// otherHostHint returns a hint that the newest backups may be on another host, where the daemon that takes the backups
+// runs. It returns "" unless all stores are directories and another daemon takes the backups.
 func (j *judgement) otherHostHint() string {
 	hasOtherWriter := j.Active != "" && !j.Here && len(j.Daemons) > 1
 	hasBucket := slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Disk == Disk{} })

@@ -37,8 +37,8 @@ func (s *Store) EarlierLineages() (earlier []Lineage) {
 	return earlier
 }
 
-// rejoinHint returns a hint for a host that may have been down while its cluster was restored, or "". The member on
-// such a host waits for peers that no longer exist.
+// rejoinHint returns advice on rejoining the cluster if this host may have been down while the cluster was restored. In
+// that case, the etcd member on this host waits for peers that no longer exist. Otherwise rejoinHint returns "".
 func (j *judgement) rejoinHint() string {
 	wasRestored := slices.ContainsFunc(j.Stores, func(s Store) bool { return len(s.EarlierLineages()) > 0 })
 	if !wasRestored || j.Remedies.Recover != "" {

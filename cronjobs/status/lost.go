@@ -46,11 +46,13 @@ func (l *Lost) String() string {
 const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
 	"each store; if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
-// FindLost compares the cluster with its newest trusted backups, and describes the data that the cluster has lost. It
-// returns nil if no data is lost. The verdict, the alert, the audit and etcdha recover all use FindLost.
+// FindLost compares the cluster with the newest trusted backup in each store, and describes the data that the cluster has
+// lost. A backup is trusted if it does not seem to lack data, or if the user has accepted it. FindLost returns nil if no
+// data is lost. The verdict, the alert, the audit and "etcdha recover" all use FindLost.
 //
 // The caller must read the stores before it observes the members, so that no backup is newer than the observation. The
-// caller must also remove other clusters' backups from the stores; snapshot.Catalog.Whose identifies them.
+// caller must also leave other clusters' backups out of the Store values; snapshot.Catalog.Whose identifies those
+// backups.
 //
 // A loss is no longer reported once the user has accepted a backup that was taken after the loss. FindLost ignores
 // backups that match neither the cluster ID nor the name of a member.
@@ -79,11 +81,12 @@ func FindLost(o *Observation, before []Store) *Lost {
 	return lost
 }
 
-// hasLostChanges reports whether the cluster lacks changes that the change log recorded after the given trusted backup.
+// hasLostChanges reports whether the cluster lacks changes that the change log recorded after the given backup. Either of
+// two signs shows such a loss:
 //
-// Right after such a loss, the cluster's revision is lower than the last logged revision. New writes soon hide that sign.
-// hasLostChanges therefore also checks a second sign: after a loss, the task that writes the change log starts a new
-// lineage (a new series of backups), which is marked as suspicious.
+//   - The cluster's revision is lower than the last logged revision. New writes soon hide this sign.
+//   - The writer of the change log has started a new series of backups, which is marked as suspicious. The writer does
+//     that after a loss.
 func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	r := &o.Restore
 	isOwn := r.Store == s.Name && r.Backup.ID == trusted.ID && strings.HasPrefix(trusted.Lineage, o.ID+"-")
@@ -93,12 +96,12 @@ func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	return o.Revision < r.Revision || r.HasBranched
 }
 
-// wasBootstrappedAfter reports whether etcd bootstrapped a new, empty cluster after the given trusted backup. It detects
-// this even if new writes have since raised the revision above that of the backup.
+// wasBootstrappedAfter reports whether etcd bootstrapped a new, empty cluster after the backup "trusted" was taken. It
+// detects this even if new writes have since raised the cluster's revision above that backup's revision.
 //
-// The evidence is a new lineage (a new series of backups) in which some backup has a lower revision than the trusted
-// backup. A new lineage without such a backup comes from a restore. Package snapshot uses the same rule to assign a
-// backup to a lineage.
+// Both a bootstrap and a restore start a new series of backups, called a lineage. If some backup in the new lineage has a
+// lower revision than "trusted", the cause was a bootstrap. Otherwise the cause was a restore. Package snapshot uses the
+// same rule to assign a backup to a lineage.
 func (s *Store) wasBootstrappedAfter(trusted *Backup, o *Observation) bool {
 	b := s.newestMatching(o.ownsBackup)
 	if b == nil || b.Suspicious == "" {
@@ -116,8 +119,9 @@ func (s *Store) wasBootstrappedAfter(trusted *Backup, o *Observation) bool {
 
 // ownsBackup reports whether a backup belongs to this cluster.
 //
-// The backup must match the cluster ID or the name of a member, because a new bootstrap can change the ID. The name
-// "default" does not count, because every unnamed etcd member has that name.
+// The backup belongs to it if the cluster ID matches. A matching member name is also enough, because the ID can change
+// when etcd bootstraps the cluster again. The name "default" does not count, because every unnamed etcd member has that
+// name.
 func (o *Observation) ownsBackup(b *Backup) bool {
 	return strings.HasPrefix(b.Lineage, o.ID+"-") || slices.ContainsFunc(o.Members, func(m Member) bool {
 		return m.Name != "" && m.Name != "default" && slices.Contains(b.Members, m.Name)
@@ -132,10 +136,11 @@ func (o *Observation) memberNames() string {
 	return cmp.Or(strings.Join(names, ", "), "etcd")
 }
 
-// Suspicious returns the store's newest backup if that backup is suspicious, and nil otherwise. It ignores emergency backups.
+// Suspicious returns the store's newest backup if that backup is marked as suspicious, which means that it seems to lack
+// data. Otherwise it returns nil. It ignores emergency backups.
 func (s *Store) Suspicious() *Backup {
-	// Skip a damaged backup only if it is suspicious. A trusted backup ends the search even if it is damaged, because it
-	// supersedes all older suspicious backups.
+	// Find the newest backup, skipping those that are both damaged and suspicious. A damaged backup that is not
+	// suspicious still counts, because it makes all older suspicious backups irrelevant.
 	if b := s.newestMatching(func(b *Backup) bool { return b.Rung > Failed || b.Suspicious == "" }); b != nil && b.Suspicious != "" {
 		return b
 	}

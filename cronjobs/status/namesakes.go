@@ -26,7 +26,7 @@ func (Namesake) Hint() string {
 
 // NamesakeHint says what to do about a [Namesake].
 //
-// Deprecated: use [Namesake.Hint], which also works if the other cluster saved last.
+// Deprecated: use [Namesake.Hint]. Its advice also works if the newest backup in the store comes from the other cluster.
 const NamesakeHint = "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename: " +
 	"etcdha snapshot accept latest"
 
@@ -34,8 +34,8 @@ func (c *Cluster) hasNamesake() bool {
 	return slices.ContainsFunc(c.Stores, func(s Store) bool { return len(s.Namesakes) > 0 })
 }
 
-// checkNamesakes adds a warning for each store in which another cluster uses this cluster's name. After a loss of the
-// cluster, a restore would have to ask the user which backups to use.
+// checkNamesakes adds a warning for each store in which another cluster uses this cluster's name. If this cluster were
+// lost, a restore would have to ask the user which of the two clusters' backups to use.
 func (j *judgement) checkNamesakes() {
 	for i := range j.Stores {
 		if s := &j.Stores[i]; len(s.Namesakes) > 0 {

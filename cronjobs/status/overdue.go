@@ -11,7 +11,8 @@ import (
 
 // This file holds the conditions that the status page and the alerts share.
 
-// isStarting reports whether this process loaded the cluster so recently that its first observation may be incomplete.
+// isStarting reports whether this process loaded the cluster's configuration only recently. If so, the process may not
+// have finished its first reading of the members and the stores.
 func (c *Cluster) isStarting(now time.Time) bool { return now.Sub(c.Since) <= Stale }
 
 // InSight reports whether the last observation of the members is recent enough to rely on.
@@ -88,9 +89,9 @@ func (c *Cluster) Overdue(j *Job) bool {
 
 // Fails reports whether the last run of a job failed.
 //
-// There is one exception, for a verification or rehearsal that failed because of a damaged backup. Fails returns false
-// once any backup has passed the same kind of check, even in a manual run. The damaged backup itself is reported
-// separately.
+// There is one exception. If a verify or rehearse job failed because a backup was damaged, a later success clears the
+// failure. Any backup that passes the same kind of check counts as a success, even in a manual run. The damaged backup
+// itself is reported separately.
 func (c *Cluster) Fails(j *Job) bool {
 	if j.Last == nil || j.Last.Passed {
 		return false

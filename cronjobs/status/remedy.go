@@ -23,13 +23,15 @@ func damageHint(id string) string {
 		"delete " + id
 }
 
-// lines joins two hints with a newline. Either hint may be empty. Callers use it to add a command to the hint of an error.
+// lines joins two hints with a newline. Either hint may be empty. A typical use is to append a suggested command to the
+// hint that came with an error.
 func lines(first, second string) string { return strings.TrimSpace(first + "\n" + second) }
 
-// Remedies holds advice that replaces the default hints. The advice differs if an installer such as k3s runs etcd,
-// while a recovery is running, and during a network partition.
+// Remedies holds advice for situations in which the default hints do not apply. There are three: an installer such as k3s
+// runs etcd, a recovery is in progress, or the network is partitioned.
 type Remedies struct {
-	// Recover replaces the advice to run etcdha recover. It is worded as the end of a sentence.
+	// Recover, if set, is shown instead of the default advice to run "etcdha recover". Callers append it to the start of
+	// a sentence, so it must be worded to complete that sentence.
 	Recover string
 
 	// Renew says how to renew a certificate.
@@ -38,10 +40,12 @@ type Remedies struct {
 	// NearQuota says what to do about a database that is almost full.
 	NearQuota string
 
-	// CutOff names the members that are cut off from the quorum. It is set only if the other members are known to serve.
+	// CutOff names the members that cannot reach the rest of the cluster. It is set only if the rest of the cluster is
+	// known to still serve requests.
 	CutOff string
 
-	// StoreEnd is the value for etcdha recover --at that selects the newest state in the stores. It is set after a loss of data.
+	// StoreEnd is the argument to pass to "etcdha recover --at" to restore the newest state that the stores hold. It is
+	// set after the cluster has lost data.
 	StoreEnd string
 }
 
@@ -61,7 +65,7 @@ func (r Remedies) Quorum() string {
 	return installer.QuorumHint(cmp.Or(r.Recover, installer.Recover))
 }
 
-// Lost says what to do about [Lost].
+// Lost returns the advice for a cluster that has lost data; see the type [Lost].
 func (r Remedies) Lost() string {
 	hint := "to recover the data before clients write anything new, " + cmp.Or(r.Recover, installer.Recover)
 	if r.Recover == "" && r.StoreEnd != "" {

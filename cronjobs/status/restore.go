@@ -23,8 +23,8 @@ type Restore struct {
 	// Revision is the cluster's revision at the time Until.
 	Revision int64
 
-	// HasBranched is true if the cluster was reverted to an older state and has kept running from there. Its backups
-	// since then form a new lineage (a separate series of backups), and are marked as suspicious.
+	// HasBranched is true if the cluster was reverted to an older state and has kept running from there. The backups
+	// taken after the revert form a separate series, and are marked as suspicious because they seem to lack data.
 	HasBranched bool
 
 	// OfOther is true if Backup belongs to another cluster with the same name.
@@ -47,7 +47,7 @@ type Restore struct {
 // Keys holds the fingerprints of the public keys in the configuration.
 type Keys struct {
 	Recipients []string // the keys that this instance encrypts backups to
-	Own        []string // the recipients whose private keys are on this host
+	Own        []string // the keys in Recipients whose private keys are on this host
 	Recovery   string   // the recovery key, which is kept outside the cluster; empty if not configured
 }
 
@@ -106,12 +106,13 @@ func (j *judgement) checkRecoveryKey() {
 	}
 }
 
-// backupWithDroppedKey detects that new backups may no longer be encrypted to the recovery key, which is kept outside the
-// cluster.
+// backupWithDroppedKey looks for a sign that new backups are no longer encrypted to the recovery key. The recovery key is
+// the key whose private half the user keeps outside the cluster.
 //
-// It examines the oldest encrypted backup in the lineage (the series of backups) that a restore would use. Each recipient
-// of that backup whose private key is not on this host may be the recovery key. If such recipients exist and none of them
-// can decrypt new backups, it returns the old backup. Otherwise it returns nil.
+// The function takes the series of backups that a restore would use, and examines the oldest encrypted one. That backup
+// was encrypted to one or more keys. Any of them whose private half is not on this host is a candidate for the recovery
+// key. The function returns that backup if there are candidates and none of them can decrypt new backups. Otherwise it
+// returns nil.
 func (j *judgement) backupWithDroppedKey() *Backup {
 	newest := &j.Restore.Backup
 	isOwn := func(key string) bool { return slices.Contains(j.Keys.Own, key) }

@@ -43,7 +43,7 @@ type Cluster struct {
 	Inactive time.Time
 
 	Here     bool // this instance is the active instance
-	Offline  bool // the cluster has no endpoints, so its members are unknown
+	Offline  bool // no etcd endpoints are configured, so the members are unknown
 	Jobs     []Job
 	Captures []Capture // one entry for each store that receives the change log
 	Troubles []Trouble // recent errors, newest first, at most [MaxTroubles]
@@ -104,10 +104,11 @@ type Observation struct {
 // MaxTroubles limits the number of errors that are kept.
 const MaxTroubles = 20
 
-// MaxSkew is the largest tolerated difference between the clocks of two hosts. It is larger than the difference between
-// synchronized clocks, and usually smaller than the interval between two scheduled runs.
+// MaxSkew is the largest tolerated difference between the clocks of two hosts. The value is large enough that
+// synchronized clocks never exceed it. It is usually shorter than the interval between two scheduled runs of a job.
 //
-// A timestamp more than MaxSkew in the future comes from a wrong clock, and is ignored until that time arrives.
+// A timestamp that is more than MaxSkew in the future is assumed to come from a wrong clock. It is ignored until that
+// time arrives.
 const MaxSkew = duration.MaxSkew
 
 // Member is a member of etcd.
@@ -144,12 +145,13 @@ type Finding struct {
 	Text   string
 	Remedy string
 
-	// Planned is true if the finding is an expected effect of a running etcdha command that holds a lock, such as a
-	// member restart.
+	// Planned is true if a running etcdha command is expected to cause this finding, for example by restarting a member.
+	// Only a command that holds a lock counts.
 	Planned bool
 }
 
-// Departure returns the finding that the host of this instance has left the cluster, or nil.
+// Departure returns the finding which says that this host was removed from the cluster. It returns nil if there is no
+// such finding.
 func (o *Observation) Departure() *Finding {
 	if i := slices.IndexFunc(o.Findings, func(f Finding) bool { return f.Code == finding.HostLeft }); i >= 0 {
 		return &o.Findings[i]
@@ -167,11 +169,15 @@ type Store struct {
 	Err string
 
 	Hint    string
-	Backups []Backup // backups of all lineages of the cluster, oldest first
+	Backups []Backup // oldest first; includes backups from before the cluster was restored
 	History []Period // periods that allow a point-in-time restore, oldest first
 	Log     Log
-	Earlier []Lineage // result of [Store.EarlierLineages], plus the sizes of the change logs
-	Unread  int       // number of backups that cannot be read
+
+	// Earlier summarizes the backups from the cluster's earlier histories, such as the one before a restore. It is the
+	// result of [Store.EarlierLineages], with the size of each change log filled in.
+	Earlier []Lineage
+
+	Unread int // number of backups that cannot be read
 
 	// Namesakes lists other clusters that use this cluster's name in the store, newest first. Backups omits their backups.
 	Namesakes []Namesake
@@ -181,14 +187,14 @@ type Store struct {
 	Expires   time.Time // when the store's credentials expire; zero if unknown
 }
 
-// Tampering describes the backups that someone has deleted or overwritten in a store. It covers the backups whose
-// original object versions are still protected by an object lock.
+// Tampering describes the backups that someone has deleted or overwritten in a store. It includes a backup only if an
+// object lock still protects the original versions of the backup's objects.
 type Tampering struct {
 	Searched  bool // the last search for tampering succeeded
 	Backups   int
 	Changes   int    // number of affected change log objects
 	What      string // describes what was done to the objects, and when
-	Err, Hint string // why the search failed in a store that has locks
+	Err, Hint string // why the search for tampering failed; set only if the store has object locks
 }
 
 // Period is the time between two moments.
@@ -202,7 +208,7 @@ type Rung int
 
 // The levels of verification, from lowest to highest.
 const (
-	Failed    Rung = iota // the newest report found damage in the backup
+	Failed    Rung = iota // the most recent check of the backup found damage
 	Listed                // the backup was verified while it was saved, like every backup
 	Sampled               // after the save, the stored bytes were compared with their checksums again
 	Verified              // the whole backup was verified again later
@@ -255,7 +261,7 @@ type Stage struct {
 	Detail  string
 	Seconds float64
 
-	LacksKeys   bool // the files saved with the backup cannot decrypt every object
+	LacksKeys   bool // the keys saved with the backup cannot decrypt all Kubernetes objects
 	FilesUnread bool // the files saved with the backup could not be read
 }
 
@@ -267,8 +273,8 @@ type Certificate struct {
 
 // Slots are the times at which a job is scheduled to run.
 type Slots interface {
-	// Between counts the scheduled times after a and before b. It stops counting when the count reaches the last
-	// argument.
+	// Between counts the scheduled times that are after a and before b. The parameter "most" is an upper limit for the
+	// count.
 	Between(a, b time.Time, most int) int
 }
 
@@ -280,9 +286,11 @@ type Job struct {
 	Slots    Slots  // the scheduled times; nil if unknown
 	Next     time.Time
 
-	// Expected is the job's second most recent scheduled time, or zero until two scheduled times have passed. The job is
-	// overdue if its last run was scheduled before Expected. For the snapshot job, a store is overdue if its newest
-	// backup started before Expected.
+	// Expected is the deadline that decides whether the job is overdue. It is the job's second most recent scheduled
+	// time, or zero until two scheduled times have passed.
+	//
+	// The job is overdue if its last run was scheduled before Expected. The snapshot job is instead judged for each
+	// store: it is overdue if the store's newest backup started before Expected.
 	Expected time.Time
 
 	Running time.Time // start of the current run; zero if the job is not running
@@ -297,8 +305,8 @@ type Job struct {
 const (
 	KindUsage        = "usage"        // a mistake in the configuration, such as a missing key
 	KindVerification = "verification" // a backup is damaged
-	KindChanges      = "changes"      // captured changes are damaged
-	KindUnsafe       = "unsafe"       // refused as unsafe
+	KindChanges      = "changes"      // the log of etcd changes in a store is damaged
+	KindUnsafe       = "unsafe"       // etcdha refused an operation because it was unsafe
 	KindStore        = "store"
 	KindDeadline     = "deadline" // the run exceeded its deadline
 	KindPutOff       = "put-off"  // the host could not spare the disk space or the memory
@@ -311,7 +319,11 @@ var Kinds = []string{KindUsage, KindVerification, KindChanges, KindUnsafe, KindS
 // Trouble is a recent error that the status page shows.
 type Trouble struct {
 	Time time.Time
-	What string // a job, or "capture", "election", "emergency", "configuration", "cluster", "observation"
+
+	// What names the activity that failed. It is the name of a job, or one of "capture", "election", "emergency",
+	// "configuration", "cluster" and "observation".
+	What string
+
 	Err  string
 	Hint string
 }
@@ -323,7 +335,7 @@ type Emergency struct {
 	Backup string // ID of the latest emergency backup; empty if none was saved yet
 }
 
-// RecoveryTried is the job name under which a run of "etcdha recover --dry-run" is saved as a [Record].
+// RecoveryTried is the job name in a [Record] that describes a run of "etcdha recover --dry-run".
 const RecoveryTried jobname.Name = "recovery"
 
 // Record describes one run of a job. Records are stored next to the backups.
@@ -357,7 +369,7 @@ type Record struct {
 	// LastSuccess is when the last successful run ended, or zero if that is unknown. It is set only for a failed run.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 
-	// Undelivered is true if a single run (etcdha daemon --once) failed, and its failure event did not reach all
-	// webhooks. The next failed run then sends another event.
+	// Undelivered is true if the job failed under "etcdha daemon --once", and at least one webhook did not receive the
+	// failure notification. If the next run also fails, that run sends a notification again.
 	Undelivered bool `json:"undelivered,omitempty"`
 }

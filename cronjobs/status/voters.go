@@ -27,9 +27,11 @@ func (c *Cluster) SettledVoters() []string {
 	return ids
 }
 
-// StoresWithOtherVoters returns the stores whose newest backup records a different set of voters than ids, which must be
-// sorted. It does not skip a newest backup that is suspicious (one that seems to lack data). Taking another backup would
-// not help in that case, because the new backup would be suspicious too.
+// StoresWithOtherVoters returns the stores that need a new backup because the voters have changed. In these stores, the
+// newest backup records a set of voters that differs from ids. ids must be sorted.
+//
+// The newest backup counts even if it is marked as suspicious (it seems to lack data). Asking for a replacement would not
+// help, because the replacement would be suspicious too.
 func (c *Cluster) StoresWithOtherVoters(ids []string) (stores []Store) {
 	for _, s := range c.Stores {
 		b := c.newestOfCurrentLineage(&s)
