@@ -68,7 +68,8 @@ func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error
 // AwaitControllers waits until kube-controller-manager and kube-scheduler run, if this host has them.
 func (c *Control) AwaitControllers(ctx context.Context) error {
 	for _, p := range APIServer(ctx)[1:] {
-		// If the container runtime does not answer, the state still says whether a manifest exists.
+		// Ignore the error. Only s.exists is tested here, and it says whether a manifest exists even if the container
+		// runtime does not answer.
 		s, _ := p.manager.state(ctx)
 		if !s.exists {
 			continue
@@ -80,7 +81,8 @@ func (c *Control) AwaitControllers(ctx context.Context) error {
 	return nil
 }
 
-// ReadServers reads the list of etcd servers from the apiserver file at an absolute path. Errors go through [WithRemedy].
+// ReadServers reads the list of etcd servers from an apiserver's manifest or unit file. name must be an absolute path.
+// ReadServers applies [WithRemedy] to any error that it returns.
 func ReadServers(name string) (*etcdservers.File, error) {
 	f, err := etcdservers.Read(Root, name)
 	if missing, ok := err.(*fs.PathError); ok { //nolint:errorlint // a wrapped one has a message of its own
@@ -89,9 +91,10 @@ func ReadServers(name string) (*etcdservers.File, error) {
 	return f, WithRemedy(err)
 }
 
-// WithRemedy prepares an error from reading an apiserver's list of etcd servers for display. If err is an
-// [etcdservers.Refusal], WithRemedy attaches the refusal's advice as a hint. If err says that the apiserver's file, or the
-// server list in that file, was not found, WithRemedy marks err as a usage error.
+// WithRemedy makes an error more helpful to the user. err must come from reading an apiserver's list of etcd servers.
+//
+//   - If err is an [etcdservers.Refusal], WithRemedy adds the advice in its Instead field as a hint.
+//   - If the apiserver's file is missing or lists no etcd servers, WithRemedy marks err as a usage error.
 func WithRemedy(err error) error {
 	if refusal, ok := errors.AsType[*etcdservers.Refusal](err); ok {
 		return fail.WithHint(err, "%s", refusal.Instead)

@@ -10,10 +10,10 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// Clients returns the running static pods that mount a file which kubeadm renews. Such a pod may read the file only at
-// startup, as kube-vip does with admin.conf.
+// Clients returns the running static pods that mount a certificate or kubeconfig which kubeadm renews. Such a pod may
+// need a restart after a renewal, because it may read the file only at startup. kube-vip does that with admin.conf.
 //
-// The result excludes [Etcd] and [APIServer], and may be passed only to [Control.Restart].
+// The result omits the programs that [Etcd] and [APIServer] return. Pass the result only to [Control.Restart].
 func Clients(ctx context.Context) (all []*Program) {
 	renewed := renewedFiles()
 	for _, pod := range otherManifests("") {
@@ -47,7 +47,8 @@ func mountsAny(pod *staticpod.Pod, files []string) bool {
 
 // pathContains reports whether source is the file itself or one of its parent directories. Symbolic links are followed.
 func pathContains(source, file string) bool {
-	mounted, _ := os.Stat(source) // SameFile returns false for nil
+	// If Stat fails, mounted is nil, and os.SameFile below returns false.
+	mounted, _ := os.Stat(source)
 	resolved, err := filepath.EvalSymlinks(file)
 	if err != nil {
 		return false
@@ -61,8 +62,8 @@ func pathContains(source, file string) bool {
 	return false
 }
 
-// awaitStart waits until a program runs. A pod from [Clients] may keep exiting until the API is back, so its failure is
-// printed instead of returned.
+// awaitStart waits until a program runs. If a pod returned by [Clients] fails to start, awaitStart prints the error
+// instead of returning it. Such a pod may keep exiting until the Kubernetes API is available again.
 func (c *Control) awaitStart(ctx context.Context, p *Program, before state) error {
 	switch err := c.await(ctx, p, c.startProbe(ctx, p, before)); {
 	case err != nil && !p.foreign:

@@ -26,9 +26,11 @@ const (
 	DefaultEndpoint = "127.0.0.1:2379"
 )
 
-// Connection fills config with the settings that this host's programs use to reach etcd; see [FindEtcd]. If one of their
-// endpoints is a member on this host, config gets only that endpoint. If that local member does not answer, config also
-// gets the endpoints of the other members, ahead of the local endpoint.
+// Connection fills config with the settings that this host's programs use to reach etcd; see [FindEtcd].
+//
+// If those settings include the endpoint of a member on this host, Connection tests that member. If the member answers,
+// config gets only its endpoint. Otherwise config lists the endpoints of the other members first, and the local endpoint
+// last.
 func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config) {
 	found, source := OwnConnection()
 	if source == "" {
@@ -64,7 +66,8 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	}
 }
 
-// OwnConnection is [FindEtcd] for the main etcd of this host.
+// OwnConnection calls [FindEtcd] with this host's apiserver, etcd setup and certificates directory. If the host runs
+// several etcd instances, [etcdflags.OfHost] chooses one.
 func OwnConnection() (found etcdclient.Config, source string) {
 	return FindEtcd(FindAPIServer(), etcdflags.OfHost("/"), CertificatesDir())
 }
@@ -79,14 +82,15 @@ func CheckHasEtcd() error {
 		"see %s; to use a different etcd, pass --endpoints", setup.Installer.Page)
 }
 
-// FindEtcd returns the settings with which a host's programs reach etcd. source says where they were found, or is "" if
-// nothing was found.
+// FindEtcd returns the settings with which a host's programs reach etcd. The result "source" says where the settings were
+// found, or is "" if nothing was found.
 //
-// It tries the installer, the apiserver, etcd's own flags and kubeadm's default files, in that order. The apiserver
-// comes before etcd's flags because the host may also run an unrelated etcd.
+// FindEtcd looks in this order: the files of an installer such as k3s, the apiserver's flags, etcd's own flags, and
+// kubeadm's default files. The apiserver's flags come before etcd's, because an etcd on this host may be unrelated to
+// Kubernetes.
 func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found etcdclient.Config, source string) {
 	if i := setup.Installer; i != nil && HasContent(i.Cert) {
-		// During a reset, k3s runs a temporary etcd without TLS.
+		// Ignore plain HTTP URLs. They belong to the temporary etcd that k3s runs without TLS during a cluster reset.
 		listening := slices.DeleteFunc(etcdflags.Values(setup.Flags, "listen-client-urls"), IsNotHTTPS)
 		if len(listening) == 0 {
 			listening = []string{"https://" + DefaultEndpoint}
@@ -117,8 +121,8 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 	return found, source
 }
 
-// clientCertificate returns a certificate of etcd that a client can use: the server certificate or, if that allows only
-// server authentication, the peer certificate.
+// clientCertificate picks one of etcd's own certificates for use as a client certificate. It prefers the server
+// certificate. If that certificate allows only server authentication, it returns the peer certificate.
 func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
 	value := func(name string) string { return fileOf(setup, name) }
 	chain, err := etcdclient.CertificatesIn(value("cert-file"))
@@ -129,8 +133,8 @@ func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
 	return value("cert-file"), value("key-file")
 }
 
-// fileOf returns the host path of the file in an etcd setting. If the host path is unknown, it returns the setting's
-// value, so that an error can show it.
+// fileOf takes the name of an etcd setting whose value is a file, and returns that file's path on the host. If the path
+// on the host is unknown, fileOf returns the value unchanged, so that an error message can show it.
 func fileOf(setup *etcdflags.Setup, setting string) string {
 	return cmp.Or(setup.OnHost(setup.Value(setting)), setup.Value(setting))
 }
@@ -141,7 +145,8 @@ func ownURL(listening []string) string {
 	return strings.NewReplacer("//0.0.0.0:", "//127.0.0.1:", "//[::]:", "//[::1]:").Replace(own)
 }
 
-// LoopbackURL returns the loopback URL at which a member that runs on this host listens, or "" if it has none, or cannot be seen.
+// LoopbackURL returns the loopback URL at which the given member listens on this host. It returns "" if the member does
+// not listen on loopback, or if the member's process cannot be found.
 func LoopbackURL(cluster, member uint64) string {
 	listening := etcdflags.Values(etcdflags.OfProcess(Process(cluster, quorum.ID(member))), "listen-client-urls")
 	if len(listening) == 0 || !etcdclient.OnLoopback(ownURL(listening)) {

@@ -29,8 +29,8 @@ const (
 	// exitDelay is how long a busy container runtime may still report an exited process as running.
 	exitDelay = 15 * time.Second
 
-	// maxExits is the number of exits after which a start has failed. kubelet restarts a container immediately after
-	// the first exit, and begins its back-off after the second.
+	// maxExits is how many times a program must exit before its start counts as failed. kubelet restarts a container
+	// immediately after the first exit, and begins its back-off after the second.
 	maxExits = 2
 )
 
@@ -95,11 +95,13 @@ func (c *Control) disable(ctx context.Context, programs []*Program) (reread bool
 		reread = reread || again
 	}
 
-	// Kill the containers before kubelet restarts. Each container that exits during kubelet's startup delays it by seconds.
+	// Kill the containers now, before the caller restarts kubelet. Each container that exits while kubelet is starting
+	// delays kubelet by seconds.
 	if c.Kills {
 		var all fail.Group
 		for _, p := range managed(programs) {
-			all.Go(func() { _ = c.end(ctx, p) }) // Stop tries again, and reports a failure
+			// Ignore errors here. [Control.Stop] tries again later, and returns an error if that attempt fails.
+			all.Go(func() { _ = c.end(ctx, p) })
 		}
 		all.Wait()
 	}
@@ -152,7 +154,8 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 	reread := false
 	before := make(map[*Program]state)
 	for _, p := range managed(programs) {
-		s, _ := p.manager.state(ctx) // awaitStart reports an unreachable container runtime
+		// Ignore the error. If the container runtime is unreachable, awaitStart reports that below.
+		s, _ := p.manager.state(ctx)
 		if !s.exists && p.optional {
 			continue
 		}
@@ -161,8 +164,8 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 				"run the command as root on a host that runs %s", p.Name)
 		}
 
-		// Create directories only for an etcd that has data. Without data, a missing directory may be all that keeps
-		// etcd from bootstrapping an empty cluster.
+		// Create missing directories only if etcd already has data. If etcd has no data, a missing directory may be the
+		// only thing that stops etcd from starting and bootstrapping an empty cluster.
 		if p.setup != nil && hasWAL(p.setup) {
 			if err := c.makeDirectories(ctx, p); err != nil {
 				return err
@@ -275,7 +278,8 @@ func managed(programs []*Program) []*Program {
 
 var errTimeout = errors.New("the time is over")
 
-// await polls the function why until it returns "". If the wait fails, the error includes the last lines of the program's log.
+// await calls the callback "why" repeatedly until it returns "". A non-empty result is the reason to keep waiting. If the
+// wait fails, the error includes the last lines of the program's log.
 func (c *Control) await(ctx context.Context, p *Program, why func() (string, error)) error {
 	for began := c.Now(); ; {
 		reason, err := why()
@@ -306,7 +310,8 @@ func withLog(ctx context.Context, err error, p *Program) error {
 		return err
 	}
 
-	// A program that keeps exiting may just have been restarted. Its new startup messages would hide the reason.
+	// If the program keeps exiting, ask for the log of the run that exited. The program may just have been restarted, and
+	// the startup messages of the new run would hide why it exited.
 	lines := p.manager.log(ctx, errorLines, errors.Is(err, ErrExits))
 	if len(lines) == 0 {
 		return err

@@ -31,11 +31,12 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 		return err
 	}
 
-	// Kill kubelet before changing the files. A running kubelet would stop etcd before the apiserver, which is the wrong
-	// order. It would also restart a stopped apiserver immediately.
+	// Kill kubelet before changing the files. The apiserver must stop before etcd, but a running kubelet would react to
+	// the change by stopping etcd first. kubelet would also restart the apiserver as soon as etcdha stopped it.
 	hasEndedKubelet := endKubelet(ctx, one)
 
-	// Finish even after an interrupt, because the old etcd would block the ports of the new etcd.
+	// Stop the old etcd process even if ctx is canceled. Otherwise it would keep the ports that the new etcd process
+	// needs.
 	uninterrupted := context.WithoutCancel(ctx)
 	err = change()
 	if err == nil {

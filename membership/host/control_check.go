@@ -18,8 +18,9 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// begin takes the host's lock, and checks that the programs' manifests allow stopping them. If starts is true, it also
-// checks that the programs can be started.
+// begin takes the lock that serializes stops and starts on this host. It then checks the programs' manifests for problems
+// that would make a stop unsafe, such as a second manifest for the same pod. If starts is true, it also checks that the
+// programs can be started.
 func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (unlock func(), err error) {
 	programs = managed(programs)
 	if len(programs) == 0 {
@@ -39,8 +40,8 @@ func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (
 	return unlock, nil
 }
 
-// lock takes the lock that serializes stops and starts on this host. The lock file is next to the manifests or the
-// units. A host with neither directory needs no lock.
+// lock takes the file lock that serializes stops and starts on this host. The lock file is next to the static pod
+// manifests, or else in the directory of the systemd units. If neither directory exists, the host needs no lock.
 func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 	dirs := []string{staticpod.AsideDir, filepath.Dir(UnitFile)}
 	for began := c.Now(); len(dirs) > 0; {

@@ -9,8 +9,9 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// kubeletStartTimeout is how long a running kubelet may take to start a pod whose manifest was put back. It is generous
-// because restarting kubelet in the middle of a pod's start costs a minute.
+// kubeletStartTimeout is how long etcdha waits for a running kubelet to start a pod after the pod's manifest was put
+// back. After this time, etcdha restarts kubelet. The timeout is generous, because restarting kubelet while it is
+// starting a pod delays the pod by a minute.
 const kubeletStartTimeout = 40 * time.Second
 
 // kubeletStarts waits for the running kubelet to start pods that [Control.Stop] has stopped. It returns false if
@@ -38,10 +39,10 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 	return true
 }
 
-// restartKubelet restarts kubelet so that it starts the programs.
+// restartKubelet restarts kubelet so that kubelet starts the programs.
 //
-// If an apiserver's only etcd is down, restartKubelet also stops that apiserver, because it would delay kubelet. A
-// restarted kubelet first asks the apiserver for its node's status, and mounts no volumes until that request ends (see
+// restartKubelet also stops an apiserver whose only etcd is down, because that apiserver would delay kubelet. After a
+// restart, kubelet asks the apiserver for the node's status, and mounts no volumes until that request ends (see
 // updateReconstructedFromNodeStatus in kubelet's source). An apiserver without etcd blocks each request for a minute.
 // kubelet later starts the stopped apiserver again, together with etcd.
 func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
@@ -86,7 +87,8 @@ func endKubelet(ctx context.Context, programs []*Program) bool {
 		return false
 	}
 
-	_ = systemctl(ctx, "kill", "--kill-who=main", "kubelet") // the later restart of kubelet reports any problem
+	// Ignore the error. The caller restarts kubelet later, and that restart reports any problem.
+	_ = systemctl(ctx, "kill", "--kill-who=main", "kubelet")
 	return true
 }
 

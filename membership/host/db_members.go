@@ -16,11 +16,13 @@ import (
 type StoredMembers struct {
 	ClusterID uint64   // 0 if the WAL cannot be read
 	URLs      []string // client URLs of all members
-	OwnURLs   []string // client URLs of the directory's own member
+	OwnURLs   []string // client URLs of the member that the data directory belongs to
 }
 
-// MembersIn reads the members of a data directory. The result is empty if the directory cannot be read. local is the endpoint of
-// the member on this host; see [clientURLs].
+// MembersIn reads the member list from an etcd data directory. The result is empty if the directory cannot be read.
+//
+// The parameter "local" is the endpoint of the member on this host. [clientURLs] uses it to guess client URLs that the
+// directory does not record.
 func MembersIn(ctx context.Context, log *slog.Logger, dir, local string) StoredMembers {
 	files := datadir.In(dir)
 	owner := readOwner(ctx, log, files)
@@ -48,8 +50,9 @@ func readOwner(ctx context.Context, log *slog.Logger, files datadir.Files) datad
 	return owner
 }
 
-// clientURLs returns a member's client URLs. etcd 3.5.1 to 3.5.19 do not write them to the db. In that case, they are
-// guessed from the hosts of the peer URLs, and the scheme and port of the local endpoint.
+// clientURLs returns a member's client URLs. etcd 3.5.1 to 3.5.19 do not write client URLs to the db, so clientURLs
+// guesses them if they are missing. Each guess combines the host of a peer URL with the scheme and port of the local
+// endpoint.
 func clientURLs(m dbfile.Member, local string) (urls []string) {
 	like, err := url.Parse(local)
 	if len(m.ClientURLs) > 0 || err != nil {

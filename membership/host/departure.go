@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// FindDeparture returns a finding if this host has the data of a member that its cluster has removed, as when a replaced host is
-// switched on again.
+// FindDeparture returns a finding if this host still has the data of a member that was removed from the cluster. This
+// happens, for example, when a host that was replaced is switched on again.
 func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.Finding {
 	owner := s.Owner()
 	m := o.Member(quorum.ID(owner.Member))
@@ -35,8 +35,8 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	switch {
 	case s.Installer != nil:
 		return s.Installer.Members
-	// If only one member is left, etcd's --force-new-cluster may have removed this host's member. So advise adding the
-	// member again.
+	// If only one member is left, someone may have started it with etcd's --force-new-cluster, which removes all other
+	// members. So advise adding this host's member again.
 	case len(o.Listed()) == 1:
 		return "to add it again, " + installer.Recover
 	case o.Layout() == advice.ByHand || line == "":
@@ -45,8 +45,9 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	return "to clean it up, run on a host of the cluster: " + line
 }
 
-// cleanUpCommand returns the command that cleans up this host; see [advice.RemovedHost.CleanUp]. The host is identified
-// by the addresses from which it reaches the members.
+// cleanUpCommand returns the command that cleans up this host after its member was removed; see
+// [advice.RemovedHost.CleanUp]. The command names this host by one of the source IP addresses that the host uses to reach
+// the remaining members.
 func cleanUpCommand(s *etcdflags.Setup, o *membership.Observation) string {
 	f := FindAPIServer()
 	_, err := fs.Stat(Root, KubeletKubeconfig[1:])
