@@ -19,13 +19,14 @@ type Capturer interface {
 	Capture(ctx context.Context, run CaptureRun) error
 }
 
-// CaptureRun holds the parameters of a capture into one store. The capture lasts as long as this instance is active.
+// CaptureRun holds the parameters of [Capturer.Capture], which writes a cluster's changes to one store for as long as this
+// instance is active.
 type CaptureRun struct {
 	Store  string
 	MayAct func() error // see [Run.MayAct]
 
-	// InTurn runs the given function, which saves a backup, under the rules of the snapshot job. The function gets that job's
-	// deadline, and never runs at the same time as an exclusive job such as defrag.
+	// InTurn calls save, a function that takes a backup, as if it were a run of the snapshot job. InTurn applies the snapshot
+	// job's deadline, and keeps save from overlapping with an exclusive job such as defrag.
 	InTurn func(ctx context.Context, save func(context.Context) error) error
 
 	// Report receives the state of the capture. Each argument may be zero:
@@ -35,16 +36,18 @@ type CaptureRun struct {
 	Report func(complete time.Time, err, damage error)
 }
 
-// capturePause is the wait before a failed capture is restarted. It is far shorter than the five minutes of history
-// that Kubernetes keeps, so a brief failure leaves no hole in the change log.
+// capturePause is the wait before a failed capture (the copying of etcd's changes to a store) is restarted. Kubernetes compacts
+// etcd's history after five minutes. The pause is far shorter, so the restarted capture can still read the changes that it
+// missed during a brief failure.
 const capturePause = 30 * time.Second
 
-// capture writes the cluster's changes to a store until the term ends. At shutdown, it keeps running during the jobs'
-// grace period.
+// capture writes the cluster's changes to a store until this instance stops being the active one. At shutdown, capture keeps
+// running for as long as the running jobs are allowed to finish.
 func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 	c := t.opened.cluster
 
-	// Each capture gets a new state, so that an abandoned capture from an earlier term cannot overwrite it.
+	// Allocate a new status for each call. A call from an earlier period as the active instance may still be running, and must
+	// not overwrite the status of this call.
 	state := &status.Capture{Store: store}
 	c.mu.Lock()
 	c.captures[store] = state
@@ -98,8 +101,8 @@ func (c *cluster) updateCapture(state *status.Capture, complete time.Time, err, 
 
 	hasBegun := before.Complete.IsZero() && !complete.IsZero()
 	if hasChanged := (err != nil) != (before.Err != ""); hasChanged || hasBegun {
-		// The capture has just started, failed or recovered, so read the stores again. The change log may now cover a new
-		// period, or the backup that it starts from may be gone.
+		// The writing of changes to this store has just started, failed or recovered, so read the stores again. The stored
+		// changes may now cover a new period. It is also possible that the backup to which they must be applied is gone.
 		signal(c.observeNow)
 	}
 }
@@ -136,7 +139,8 @@ func (c *cluster) captureStatus() (all []status.Capture) {
 	return all
 }
 
-// notifyHoles sends an event for each store whose change log has a new hole since the previous observation.
+// notifyHoles sends an event for each store whose log of etcd changes has a new gap since the previous observation. The cluster
+// cannot be restored to a time within such a gap.
 func (c *cluster) notifyHoles(previous status.Cluster) {
 	c.mu.Lock()
 	stores := c.observed.Stores

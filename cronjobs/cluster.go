@@ -37,7 +37,7 @@ type cluster struct {
 	observeNow chan struct{} // requests an immediate observation
 	exclusive  chan struct{} // semaphore that admits one exclusive job at a time; see [jobname.Traits]
 
-	watcherState watcherState // used by the watcher of the local member
+	watcherState watcherState // state of the [watcher], which polls the etcd member on this host
 
 	// mu guards the fields below, and lifecycle.started.
 	mu sync.Mutex
@@ -55,7 +55,8 @@ type lifecycle struct {
 	accepting     context.Context
 	stopAccepting context.CancelFunc
 
-	// working is canceled at the end of the grace period, which interrupts the jobs that are still running.
+	// working is the context of running jobs. When the cluster stops, the jobs get a grace period to finish. working is
+	// canceled after that period, which interrupts the jobs that are still running.
 	working context.Context
 	abort   context.CancelFunc
 
@@ -72,14 +73,15 @@ type activity struct {
 	inactivity inactivity
 
 	jobs            []*job                     // in the order of the configuration
-	runningAttempts int                        // number of running attempts, excluding watch jobs such as health
+	runningAttempts int                        // number of running job attempts, except those of frequent read-only jobs
 	runningSaves    int                        // number of running attempts to take a backup
 	captures        map[string]*status.Capture // by store name; empty unless this instance is active
 }
 
 // observations holds the last observed state of a cluster and its stores.
 type observations struct {
-	observed status.Observation // lists exactly the configured stores
+	// observed is the latest observation. Its Stores field always has one entry per configured store, and no other entries.
+	observed status.Observation
 	troubles []status.Trouble
 	change   voterChange
 
@@ -92,8 +94,8 @@ type observations struct {
 
 // fitness records the failures that decide whether this instance should leave a cluster to another instance.
 type fitness struct {
-	impaired failureStreak // checks in which the members or a store were unreachable
-	cutOff   failureStreak // checks in which all members or all stores were unreachable
+	impaired failureStreak // checks that reached no member, or failed to read at least one store
+	cutOff   failureStreak // checks that reached no member, or could read no store at all
 
 	// failingSince is when this instance's snapshots began to fail. It is zero if the last snapshot passed.
 	failingSince time.Time
@@ -102,7 +104,7 @@ type fitness struct {
 	ineligibleUntil time.Time
 
 	saveFailed bool   // whether this instance's last attempt to take a backup failed
-	failedPeer string // name of the other instance on which the last snapshot failed, if any
+	failedPeer string // if the last snapshot ran on another instance and failed, the name of that instance
 }
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
@@ -167,7 +169,8 @@ func (c *cluster) run() {
 // has failed, for [status.Trouble].
 func (c *cluster) runOnce() (what string, err error) {
 	defer fail.Recover(c.log, &err)
-	what = "cluster" // set early, so that it is also returned after a panic
+	// Set the label now, so that it is also returned if the code below panics.
+	what = "cluster"
 
 	o, err := c.openOnce()
 	if err != nil {
@@ -201,7 +204,7 @@ func (c *cluster) openOnce() (o *openCluster, err error) {
 	return newOpenCluster(c, w), nil
 }
 
-// retryNow ends the pause after a failure, so that run reopens the worker immediately.
+// retryNow wakes [cluster.run] if it is pausing after a failure, so that it opens the cluster's worker again immediately.
 func (c *cluster) retryNow() { signal(c.reopenNow) }
 
 // signal sends on ch without blocking. If a signal is already pending, the new signal is dropped.
@@ -212,8 +215,8 @@ func signal(ch chan struct{}) {
 	}
 }
 
-// stop stops the cluster, and returns when everything has ended. Current runs may finish within
-// the grace period. The lock is released last. stop may be called several times.
+// stop stops this instance's work for the cluster, and returns when all of that work has ended. Running jobs get the given
+// grace period to finish. The election lock is released after the jobs have ended. stop may be called several times.
 func (c *cluster) stop(grace time.Duration) {
 	c.mu.Lock()
 	c.stopAccepting()
@@ -253,8 +256,9 @@ func (c *cluster) accept() bool {
 
 // isIdle reports whether this instance can hand the cluster over to another instance. Two things prevent a handover.
 //
-// The first is a running attempt of a job. The pause between two attempts does not count. If this instance's snapshots or
-// reachability checks keep failing, a handover may interrupt any attempt, except a backup that is expected to succeed.
+// The first is a running attempt of a job. A job that is pausing between two attempts does not prevent a handover. If this
+// instance keeps failing to take snapshots, or to reach the members or stores, a handover may interrupt a running attempt. Even
+// then, it never interrupts a backup that is expected to succeed.
 //
 // The second is a job result that no store has accepted yet, because the other instance would repeat that run. After
 // maxRecordWait, the handover is allowed anyway, because the other instance may be able to reach the store.
@@ -275,18 +279,21 @@ func (c *cluster) isIdle() bool {
 	return mayInterrupt && !slices.ContainsFunc(c.jobs, awaitsStore)
 }
 
-// isSaving reports whether a backup is running and is expected to succeed. c.mu must be held.
+// isSaving reports whether a backup is running and is expected to succeed. While that is true, this instance does not hand the
+// cluster over to another instance. c.mu must be held.
 //
-// A backup is expected to succeed unless the previous attempt failed. Failing reachability checks are ignored, because the
-// backup's own load may cause them, and another instance would have the same problem.
+// A backup is expected to succeed unless the previous attempt failed. This holds even if the periodic checks cannot reach the
+// members or the stores. The load of the backup itself may make those checks fail, and an instance that took over would have
+// the same problem.
 func (c *cluster) isSaving() bool { return c.runningSaves > 0 && !c.saveFailed }
 
-// takeoverMargin is added to the snapshot job's deadline to give the time after which another instance may try to take the
-// backup. The margin is longer than other instances need to notice a new backup in the stores.
+// takeoverMargin applies during an etcd alarm, when instances may take turns to try an overdue backup. Each turn lasts for the
+// snapshot job's deadline plus takeoverMargin. The margin is long enough for the waiting instances to notice a new backup in
+// the stores.
 const takeoverMargin = 15 * time.Minute
 
-// overdueTurns returns how long the next backup has been overdue, measured in turns. Instances may try the backup one after
-// another, and a turn is the time that each instance gets.
+// overdueTurns returns how long the next backup has been overdue, measured in turns. During an etcd alarm, instances may try
+// the backup one after another. A turn is the time that one instance gets before the next one tries.
 //
 // The delay is measured from the backups in the stores, not from the job's history. Several instances may be taking backups,
 // but the history stores only one instance's result for each scheduled time.
@@ -300,8 +307,8 @@ func (c *cluster) overdueTurns() int {
 		return 0
 	}
 
-	// Measure the delay from this instance's start at the earliest. All instances may have been down and then started together,
-	// for example after an update. In that case, no instance could take a backup before the start.
+	// Do not count the time before this instance started as part of the backup's delay. All instances may have been down and
+	// then started together, for example after an update. In that case, no instance had a chance to take the backup earlier.
 	from := j.since
 	if b := c.lastSeen().Newest(); b != nil {
 		slot := j.Schedule.Next(b.Started)
@@ -387,6 +394,7 @@ func (c *cluster) untilStopping(ctx context.Context) (context.Context, context.C
 func (c *cluster) sleep(ctx context.Context, d time.Duration) bool {
 	waiting, cancel := c.untilStopping(ctx)
 	defer cancel()
-	_ = timer.Sleep(waiting, d) // the contexts are checked below
+	// Ignore the error of Sleep. The return statement checks both contexts that can end the sleep early.
+	_ = timer.Sleep(waiting, d)
 	return ctx.Err() == nil && c.accepting.Err() == nil
 }

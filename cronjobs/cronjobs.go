@@ -30,8 +30,9 @@ import (
 
 // Worker does the jobs of one cluster. Its methods may be called concurrently.
 //
-// If the worker also implements [Survivor] and a local member is configured, the daemon watches that member. Changes
-// are captured only if the worker implements [Capturer].
+// A worker may implement two optional interfaces. If it implements [Survivor] and the configuration names an etcd member on
+// this host, the daemon backs up that member while it has no leader. If it implements [Capturer], the daemon can write each
+// change in etcd to a store.
 type Worker interface {
 	// Do runs a job once and returns a one-line summary. It returns soon after ctx ends. If the error has a hint (see
 	// internal/fail), the hint is recorded too.
@@ -47,8 +48,9 @@ type Worker interface {
 	Close()
 }
 
-// KindError is an error from [Worker.Do] that sets the Kind field of the run's [status.Record], for example to "store".
-// The kinds "usage", "verification" and "unsafe" come from internal/fail instead.
+// KindError is an error that names its own category, for example "store". If [Worker.Do] returns such an error, the category
+// becomes the Kind field of the run's [status.Record]. The categories "usage", "verification" and "unsafe" need no KindError:
+// they are derived from the errors of package internal/fail.
 type KindError interface {
 	error
 	Kind() string
@@ -65,8 +67,9 @@ type Run struct {
 	Slot    time.Time // the scheduled time
 	Attempt int       // starts at 1
 
-	// MayAct returns an error if this instance may no longer be active. Call it before each step that cannot be undone.
-	// [election.Term] documents how long the result is valid, and which step may outlast that time.
+	// MayAct returns an error if it is no longer certain that this instance is the active one. Call it before each step that
+	// cannot be undone. A nil result is valid for a limited time. [election.Term] documents that time, and the one step that
+	// may take longer.
 	MayAct func() error
 
 	// Unlocked reports that the job runs without the election lock, because an etcd alarm blocks the lock.
@@ -78,16 +81,18 @@ type Run struct {
 	// Saved receives the id of the backup that the snapshot job has saved. It may be nil.
 	Saved func(id string)
 
-	// Suspicious is called if the snapshot job's backup is suspicious in the named store. It may be nil.
+	// Suspicious is called if the snapshot job's new backup is marked as suspicious in a store, which means that the cluster
+	// seems to have lost data. Suspicious may be nil.
 	Suspicious func(store string, b *status.Backup)
 
-	// Beside is set if another instance may be active, and may defragment members during this run.
+	// Beside is true if another instance may be active at the same time as this run. That instance could defragment members
+	// while the run is in progress.
 	Beside bool
 }
 
 // Records reads and writes the records of runs, which are stored beside the backups.
 type Records interface {
-	// Last returns the record of the newest slot of a job, or nil if no run was recorded.
+	// Last returns the record of the job's run with the latest scheduled time, or nil if no run was recorded.
 	Last(ctx context.Context, job jobname.Name) (*status.Record, error)
 
 	// Unrecorded reconstructs the record of the snapshot job's last run from the newest backup. The real record is missing if
@@ -98,11 +103,11 @@ type Records interface {
 	// nil. The reconstructed record is not stored, so the next stored record includes this count.
 	Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error)
 
-	// Add writes a record. It returns [ErrRecorded] if the slot already has a record.
+	// Add writes the record of a run. It returns [ErrRecorded] if the job already has a record for the same scheduled time.
 	Add(ctx context.Context, r status.Record) error
 }
 
-// ErrRecorded means that the slot already has a record.
+// ErrRecorded means that a job's result is already stored for the same scheduled time.
 var ErrRecorded = errors.New("the job history already has a result for this scheduled run")
 
 // Survivor backs up the member on this host while the cluster has no leader.

@@ -41,8 +41,8 @@ type Options struct {
 	// reload.
 	Open func(*config.File, config.Cluster) (Worker, error)
 
-	// Elect returns the elector, which decides when this instance is active for the cluster. If it is nil,
-	// this instance is always active.
+	// Elect returns the elector, which decides when this instance is active for the cluster. If Elect is nil, there is no
+	// election, and this instance is always active.
 	Elect func(config.Cluster, Candidate) Elector
 
 	// Grace is how long running jobs may continue when a cluster is stopped. If it is 0, they are interrupted immediately.
@@ -51,8 +51,8 @@ type Options struct {
 	Now func() time.Time
 	Log *slog.Logger
 
-	// Ran is called with the record of each completed run, for metrics. This includes runs of the health job whose
-	// records are not stored. May be nil.
+	// Ran is called with the record of each completed run, so that metrics can be updated. It is called even if the record is
+	// not stored, as happens when the result of the health job is unchanged. May be nil.
 	Ran func(status.Record)
 
 	// Tell is called with each event for webhooks: failures, recoveries and emergencies. May be nil.
@@ -74,7 +74,7 @@ type Candidate struct {
 	// Fit reports whether this instance reaches the members and all stores, and its backups do not keep failing.
 	Fit func() bool
 
-	// Due implements [election.Options.Due].
+	// Due reports how overdue the next backup is; see [election.Options.Due].
 	Due func() int
 
 	// Taken is called each time the elector sees that another instance is active.
@@ -83,14 +83,14 @@ type Candidate struct {
 	// Alarmed is called each time the lock is free, but an etcd alarm prevents taking it. May be nil.
 	Alarmed func()
 
-	// CutOff implements [election.Options.CutOff]. May be nil.
+	// CutOff reports whether this instance can do no work at all; see [election.Options.CutOff]. May be nil.
 	CutOff func() bool
 }
 
 // Elector decides when this instance is active for one cluster. [election.Elector] implements it.
 type Elector interface {
-	// Run takes part in the election until ctx ends. It calls the given function for each term, with a context that ends with the
-	// term. The lock is released only after the function has returned.
+	// Run takes part in the election until ctx ends. Each time this instance becomes active, Run calls lead with a context that
+	// ends when the instance must stop being active. The election lock is released only after lead has returned.
 	Run(ctx context.Context, lead func(context.Context, election.Term))
 
 	// Active returns the name of the active instance, or "" if it is not known.

@@ -30,7 +30,7 @@ func (c *cluster) notifyDataLoss() {
 	c.mu.Unlock()
 
 	switch {
-	case !isActive || (lost == nil) == since.IsZero(): // nothing to report
+	case !isActive || (lost == nil) == since.IsZero(): // this instance is passive, or there is no change to report
 	case lost == nil:
 		c.log.Info("the data loss is resolved: the data was restored, or someone accepted the current data (etcdha snapshot accept)",
 			"since", since)
@@ -45,8 +45,9 @@ func (c *cluster) notifyDataLoss() {
 	}
 }
 
-// notifySuspicious sends an event when the newest backup in a store becomes suspicious. It sends nothing if the cluster
-// has lost its data, which notifyDataLoss reports.
+// notifySuspicious sends an event when the newest backup in a store becomes suspicious, which means that the backup may be
+// missing data. If the running cluster is already known to have lost its data, notifySuspicious sends nothing, because
+// notifyDataLoss reports that.
 func (c *cluster) notifySuspicious(previous status.Cluster) {
 	c.mu.Lock()
 	current := c.lastSeen()
@@ -76,8 +77,9 @@ func (c *cluster) sendSuspicious(store string, b *status.Backup) {
 			c.config.Name, b.ID, b.Suspicious)})
 }
 
-// notifyNewLineage sends an event when the newest trusted backup begins a new lineage, which means that the cluster was
-// restored or recreated. Each store may name the new lineage differently, so only the first store that has backups is checked.
+// notifyNewLineage sends an event when the backups show that the cluster was restored or recreated. In that case, the newest
+// trusted backup begins a new lineage (a series of backups from one unbroken history of the cluster). Each store may give the
+// new lineage a different name, so only the first store that has backups is checked.
 func (c *cluster) notifyNewLineage(previous status.Cluster) {
 	i := slices.IndexFunc(previous.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
 

@@ -39,8 +39,9 @@ func (c *cluster) addTrouble(what string, err error) {
 }
 
 // reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or forgotten.
-// For jobs, the period is measured between the scheduled times of the runs, not between their ends. Two runs of a daily job can
-// end less than a day apart, and the second run would then send no reminder.
+//
+// For jobs, the period is measured between the scheduled times of the runs. End times would not work: two runs of a daily job
+// can end less than a day apart, and the second run would then send no reminder.
 const reminderPeriod = 24 * time.Hour
 
 // logRun logs the result of a run. A watch job, such as health, is logged at debug level unless it has a new failure.
@@ -68,7 +69,8 @@ func (c *cluster) logRun(r status.Record, isNew bool) {
 // instance that becomes active. The parameter named before is the record of the previous run, or nil if unknown. The result
 // reports whether a failure event could not be delivered.
 //
-// The service in package daemon replaces these events with alerts that all instances share.
+// When package daemon runs the jobs as a service, it sends its own alerts instead of these events. All instances share those
+// alerts.
 func (c *cluster) notifyRun(j *job, before *status.Record, failing time.Time, r status.Record) (undelivered bool) {
 	failed := before != nil && !before.Passed
 	e := notify.Event{Cluster: c.config.Name, Job: string(r.Job)}

@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Fleet returns the state of all clusters as this instance knows it. The result never changes. It shares data with the
-// daemon, so callers must not change it either.
+// Fleet returns the state of all clusters as this instance knows it. The daemon never modifies a result after returning it.
+// Callers must not modify the result either, because it shares memory with the daemon.
 func (d *Daemon) Fleet() status.Fleet {
 	now := d.o.Now()
 
@@ -46,7 +46,9 @@ func (c *cluster) status(now time.Time) status.Cluster {
 		Captures:    c.captureStatus(),
 		Observation: c.observed,
 	}
-	if c.elector != nil { // only an elector can see which instance is active
+	// Report the time without an active instance only if this instance takes part in the election. Otherwise, this instance
+	// cannot know whether another one is active.
+	if c.elector != nil {
 		s.Inactive = c.inactivity.since
 	}
 
@@ -81,9 +83,10 @@ func (c *cluster) electionTroubles() []status.Trouble {
 
 // status returns the last known state of the job. The cluster's mu must be held.
 func (j *job) status(now time.Time) status.Job {
-	now = now.Round(0) // drop the monotonic reading: slots follow the wall clock
+	// Drop the monotonic clock reading, because a job's scheduled times refer to the wall clock.
+	now = now.Round(0)
 
-	// Recompute the cached slots if they have expired, or if the clock was set back.
+	// j.nearby caches the job's scheduled times around now. Recompute it if it has expired, or if the clock was set back.
 	if now.Before(j.nearby.from) || !now.Before(j.nearby.to) {
 		j.nearby = slotsAround(j.Job, j.jitter, now)
 	}
@@ -108,7 +111,8 @@ func (j *job) status(now time.Time) status.Job {
 	return s
 }
 
-// Expected returns [status.Job.Expected] for each job of a cluster. Jobs for which that time is zero are omitted.
+// Expected returns the second most recent scheduled time of each job of a cluster. A job is overdue if its last run was
+// scheduled before that time; see [status.Job.Expected]. Jobs that have no such time yet are omitted.
 func Expected(c config.Cluster, now time.Time) map[jobname.Name]time.Time {
 	slots := make(map[jobname.Name]time.Time)
 	for _, job := range c.Jobs {

@@ -6,8 +6,9 @@ import (
 	"sync"
 )
 
-// gate limits the concurrent runs of the daemon. Runs enter in the order of their arrival, snapshots first. If the
-// limit is two or more, one place is reserved for snapshots, since other jobs may take a day.
+// gate limits how many job runs the daemon executes at once. Waiting snapshots start before other waiting jobs. Within each of
+// these two groups, runs start in the order of their arrival. If the limit is two or more, one place is reserved for snapshots,
+// because other jobs can run for a whole day.
 type gate struct {
 	mu                sync.Mutex
 	limit             int

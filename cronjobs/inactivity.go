@@ -44,7 +44,9 @@ func (c *cluster) checkActive() {
 	case !notifiedAt.Equal(before.notifiedAt):
 		why := c.whyInactive()
 		what := "no instance runs the jobs"
-		if !c.isOpen() { // other instances may still run the jobs
+		// If this instance could not open the cluster's worker, report only that. Other instances may still be running the
+		// jobs.
+		if !c.isOpen() {
 			what = c.o.Instance + " cannot start the jobs"
 		}
 		c.send(notify.Event{Kind: notify.Failure, Subject: notify.Election, Error: why.Err, Hint: why.Hint,

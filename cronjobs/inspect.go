@@ -29,8 +29,8 @@ func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
 	for i := range fleet.Clusters {
 		c := &fleet.Clusters[i]
 
-		// Backdate the start time. A newly started daemon waits for further observations before it reports missing data, but Inspect
-		// observes only once.
+		// Pretend that the daemon started earlier. A newly started daemon does not yet report missing information as a problem,
+		// because a later observation may supply it. Inspect observes only once, so it must report such problems at once.
 		c.Since = c.Since.Add(-status.Stale)
 		for _, s := range c.Stores {
 			if len(s.Backups) > 0 && s.Backups[0].Started.Before(c.Since) {

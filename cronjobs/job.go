@@ -19,21 +19,21 @@ type job struct {
 	config.Job
 	jitter time.Duration
 
-	last         *status.Record  // the newest known run; the record itself never changes
+	last         *status.Record  // the newest known run; the Record is replaced, never modified
 	failingSince time.Time       // when the job began to fail, as far as is known; zero if it is not failing
 	unsaved      []unsavedRecord // records that no store has accepted, oldest first
 	readAt       time.Time       // when the records were last read
 
-	// notifiedSlot is the slot of the last run whose failure was sent to the webhooks. Only the job's own runs use this
-	// field, and they never overlap.
+	// notifiedSlot is the scheduled time of the last run whose failure was sent to the webhooks. It needs no lock, because only
+	// the runs of this job use it, and they never overlap.
 	notifiedSlot time.Time
 
 	since     time.Time // when this process first loaded the job with its current schedule
 	clusterID string    // etcd's cluster id when this process last finished a run of the job
 
 	// The next four fields apply only while this instance is active.
-	isLoaded  bool      // whether the job's records were read in the current term
-	termStart time.Time // start of the term
+	isLoaded  bool      // whether the job's records were read since this instance became active
+	termStart time.Time // when this instance became active
 	plannedAt time.Time // when the next run was last planned
 	plan      plan
 
@@ -49,14 +49,15 @@ func newJob(cluster string, j config.Job, now time.Time) *job {
 
 // pastRuns returns the history from which the job's next run is planned. The cluster's mu must be held.
 //
-// If j.last is from before this instance became active, another instance may have run the job since. Such a j.last is therefore
-// ignored until the stored records have been read. For a frequent read-only job such as health, it is always ignored. That job
-// writes no record while its result stays the same, so its newest record may be much older than its last run.
+// If j.last is older than the moment when this instance became active, another instance may have run the job in between.
+// pastRuns therefore ignores such an old record until the stored records have been read. For a frequent read-only job such as
+// health, pastRuns ignores the old record even then. That job writes no record while its result stays the same, so its newest
+// record may be much older than its last run.
 func (j *job) pastRuns() pastRuns {
 	p := pastRuns{last: j.last, from: j.termStart, neverRan: j.isLoaded && j.last == nil}
 	if p.neverRan && !j.Name.Traits().Watch {
-		// Also consider the scheduled times from before this instance became active. The job's first run may have been
-		// interrupted then, without leaving a record.
+		// The job has no record, so also consider the scheduled times from before this instance became active. The job's first
+		// run may have started at one of those times and been interrupted, which leaves no record.
 		p.from = j.since
 	}
 
@@ -81,18 +82,19 @@ func (j *job) schedule() string {
 
 // isRescheduled reports whether j is a defrag job whose schedule has changed since its last run. The cluster's mu must be held.
 //
-// Such a job waits for its next slot instead of catching up. Otherwise, a change to a nightly schedule at noon would start a
-// defragmentation at once, for last night's slot. Other jobs do not disturb the cluster, so they need not wait.
+// Such a job waits for its next scheduled time, and does not make up for times that have already passed. Suppose that a user
+// edits a nightly schedule at noon. Without this rule, last night's run would seem to be missing, and a defragmentation would
+// start at once. Other jobs do not disturb the cluster, so they need not wait.
 func (j *job) isRescheduled() bool {
 	return j.Name == jobname.Defrag && j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
 }
 
-// mergeRecords updates the job with last, the result of [Records.Last], and found, the result of [Records.Unrecorded]. The
-// cluster's mu must be held.
+// mergeRecords updates the job with what was read from the stores. last is the newest stored record, from [Records.Last]. found
+// is a record that [Records.Unrecorded] reconstructed from a newer backup. The cluster's mu must be held.
 //
-// The job may have records in memory that no store has accepted yet. Their counts of missed runs may have been computed before
-// last was known, so mergeRecords computes the counts again. If such a record describes the same run as found, it is used
-// instead of found, because it has more detail.
+// The job may also have unsaved records in memory. Each record counts the runs that were missed before it. These counts may
+// have been computed before last was known, so mergeRecords computes them again. If an unsaved record describes the same run as
+// found, the unsaved record is used, because it has more detail.
 func (j *job) mergeRecords(last, found *status.Record) {
 	newest := last
 	if last != nil {
@@ -116,15 +118,19 @@ func (j *job) mergeRecords(last, found *status.Record) {
 	}
 }
 
-// replaces reports whether r should replace last, the job's last known record. It should in two cases. Either r is for a later
-// scheduled time, or last was only reconstructed from a backup and r is the real record of the same run. In the second case, no
-// count of missed runs is lost, because the real record has its own; see [unreportedMisses].
+// replaces reports whether r should replace last, the job's last known record. It should in two cases:
+//
+//   - r is for a later scheduled time.
+//   - last was only reconstructed from a backup, and r is the real record of the same run.
+//
+// In the second case, the count of missed runs in last is not lost, because r has its own count; see [unreportedMisses].
 func replaces(r, last *status.Record) bool {
 	if last == nil || r.Slot.After(last.Slot) {
 		return true
 	}
-	// A slow run can start its backup after the next scheduled time. The two records then have different slots, so compare
-	// their times as well.
+	// r and last can describe the same run although their scheduled times differ. A slow run may start its backup after the
+	// next scheduled time, and a record that is reconstructed from the backup then gets that later time. So also check whether
+	// the backup started before r finished.
 	during := last.Passed && !last.Started.After(r.Finished)
 	return last.Instance == "" && r.Instance != "" && (r.Slot.Equal(last.Slot) || during)
 }
@@ -153,7 +159,8 @@ func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 	}
 }
 
-// tick records the current time in the job. If the clock was set back, planning restarts from now. The cluster's mu must be held.
+// tick records now as the time at which the job was last planned. If the clock was set back, tick also resets the times from
+// which runs are planned to now. The cluster's mu must be held.
 func (j *job) tick(now time.Time) {
 	now = now.Round(0)
 
@@ -193,7 +200,8 @@ func (o *openCluster) readLast(ctx context.Context, j *job) error {
 	defer o.cluster.mu.Unlock()
 	j.readAt = o.cluster.o.Now()
 
-	// Discard the result if a run has started in the meantime. The stores may have that run's backup, but not yet its record.
+	// Discard the records that were just read if the job is running now. The stores may already have the backup of that run but
+	// not yet its record, so the run would look like an earlier run whose record was lost.
 	if err == nil && j.runningSince.IsZero() {
 		j.mergeRecords(last, found)
 	}

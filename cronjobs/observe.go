@@ -18,7 +18,8 @@ const (
 	// page does not keep showing a resolved problem.
 	troubledPeriod = 10 * time.Second
 
-	// activePeriod is how often the active instance observes the members. It must report a dead member within 90 seconds.
+	// activePeriod is how often the active instance observes the members. The period is short enough for a dead member to be
+	// reported within 90 seconds.
 	activePeriod = 20 * time.Second
 
 	// rereadPeriod is the shortest time between two reads of a job's records, unless the job is failing. The records
@@ -61,7 +62,8 @@ func (o *openCluster) observe(ctx context.Context) {
 	}
 }
 
-// memberObserver is a [Worker] that can observe the members without listing the stores, which costs requests.
+// memberObserver is a [Worker] that can observe only the etcd members. That is cheaper than a full observation, which also
+// sends requests to list each store.
 type memberObserver interface {
 	ObserveMembers(ctx context.Context) status.Observation
 }
@@ -107,7 +109,8 @@ func (c *cluster) storeObservation(seen status.Observation) (before status.Clust
 		seen.Observed = c.observed.Observed
 	}
 	if seen.Revision == 0 {
-		// No revision was observed, so it is unknown whether an earlier data loss is resolved. Keep the earlier value.
+		// The cluster's revision could not be read, so it is unknown whether an earlier data loss is resolved. Keep what the
+		// previous observation said about the loss.
 		seen.Lost = c.observed.Lost
 	}
 	if seen.Stores == nil { // only the members were observed
@@ -132,8 +135,9 @@ func (c *cluster) storeObservation(seen status.Observation) (before status.Clust
 // lastSeen wraps the last observation in a [status.Cluster], so that callers can use that type's methods. c.mu must be held.
 func (c *cluster) lastSeen() *status.Cluster { return &status.Cluster{Observation: c.observed} }
 
-// markNotRunning records the error that keeps this instance from running and observing the cluster. The last
-// observation is kept, so that its backups eventually become overdue, and its stores are not reported as gone.
+// markNotRunning records the error that keeps this instance from running jobs for the cluster and from observing it. The last
+// observation is kept, for two reasons. The status can still report the backups as overdue when they get too old, and the
+// stores do not seem to have disappeared.
 func (c *cluster) markNotRunning(what string, err error) {
 	c.addTrouble(what, err)
 
@@ -168,8 +172,9 @@ func (c *cluster) urlOf(store string) string {
 	return ""
 }
 
-// catchUp reads the records of runs by other instances. To limit requests, a passive instance reads a job's record only
-// when a new run is expected. While a job's last run is a failure, every instance reads the record regularly.
+// catchUp reads from the stores the results of the jobs that other instances have run. To limit requests, a passive instance
+// reads a job's result only when a new run is expected. If a job's last run failed, all instances, including the active one,
+// read its result regularly.
 func (o *openCluster) catchUp() {
 	for _, j := range o.cluster.jobs {
 		if o.cluster.mayBeBehind(j) {

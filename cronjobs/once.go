@@ -17,17 +17,17 @@ import (
 
 // Once runs one job of one cluster now, with all its attempts, records it, and returns its error.
 //
-//   - Jobs that verify, rehearse or watch take no lock. They can run for hours, and the lock would keep a
-//     newly started daemon from taking backups.
+//   - Jobs that only check something, such as verify, rehearse and health, do not take the election lock. Some of them
+//     can run for hours, and holding the lock would keep a newly started daemon from taking backups.
 //   - A snapshot takes the cluster's election lock. If another instance holds the lock, or the holder is
 //     unknown, the snapshot is taken without the lock.
-//   - A job that needs the lock waits for another run of Once, at most for the deadline of the job. If a daemon
-//     holds the lock, Once returns an error, because the daemon runs the job itself. Once also returns an error if an
-//     etcd alarm blocks the lock, because no instance can run the job.
+//   - Prune and defrag cannot run without the lock. If another call of Once holds it, the job waits, at most until its
+//     deadline. If a daemon holds the lock, Once returns an error, because the daemon runs the job itself. Once also
+//     returns an error if an etcd alarm blocks the lock, because no instance can run the job.
 //
-// A run that holds the lock takes the most recent slot of the schedule, unless that slot has already run. Any other run gets
-// its own slot: a second that begins after the last run has ended. The run waits for that second, so that two
-// runs never share a slot.
+// Each run is recorded under a time, called its slot. A run that holds the lock uses the most recent scheduled time, unless the
+// job has already run for that time. Any other run uses a whole second that begins after the previous run has ended. The run
+// waits for that second, so that two runs never share a slot.
 //
 // A job that keeps failing sends one event a day. If the event is not delivered, the next failed run sends it again.
 //
@@ -39,7 +39,8 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 	}
 
 	r, err := d.once(ctx, c, j)
-	isUnreported := err != nil && r.Finished.IsZero() // a finished run sends its own event
+	// A run that finished has already sent an event for its failure. Any other failure still needs an event.
+	isUnreported := err != nil && r.Finished.IsZero()
 	if isUnreported && ctx.Err() == nil && !errors.Is(err, errDaemonActive) {
 		c.sendFailure(notify.NotRun(cluster, string(job), err))
 	}
@@ -93,7 +94,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 			record, err = o.once(ctx, lock, j, true)
 			ran = true
 		}
-		stop() // leave the election after the first term
+		stop() // leave the election, because this instance needs to be active only once
 	})
 
 	wasInterrupted := ran && errors.Is(err, errInterrupted)
@@ -127,8 +128,8 @@ func stopOnPermanentError(ctx context.Context, e Elector, stop func()) {
 	}
 }
 
-// isPermanentElectionError reports whether an election error is permanent. As in the snapshot job, a
-// [fail.ErrUnsafe] is considered temporary.
+// isPermanentElectionError reports whether retrying the election after err is pointless. It applies the retry rules of the
+// snapshot job, under which a failed safety check ([fail.ErrUnsafe]) is temporary.
 func isPermanentElectionError(err error) bool { return isFinal(jobname.Snapshot, err) }
 
 // lockError returns an error that explains why a job did not get the election lock.
@@ -177,8 +178,9 @@ func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) 
 	return nil, nil, fail.Usagef("no cluster %s in %s", name, d.file.Path)
 }
 
-// once runs a job one time. If this instance does not hold the election lock, the run is recorded under the current time
-// instead of the most recent scheduled time. Another instance may be about to run the job for that scheduled time.
+// once runs a job one time. If this instance holds the election lock, the run is normally recorded under the most recent
+// scheduled time. Otherwise, the run is recorded under the current time, because another instance may be about to run the job
+// for the scheduled time.
 func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, locked bool) (status.Record, error) {
 	slot := func(now time.Time) plan {
 		if locked {
@@ -217,10 +219,12 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	defer leave()
 
 	p := slot(c.o.Now())
-	if err != nil { // without the records, it is unknown whether the most recent slot has run
+	// If the job's history could not be read, the job may already have run for its most recent scheduled time. In that case,
+	// record this run under the current time.
+	if err != nil {
 		p = plan{slot: c.o.Now().Truncate(time.Second).UTC()}
-		// Mark the job's history as loaded, although reading it failed, because a record is written only for a loaded job. A
-		// daemon would write the record later, but this process exits after the run.
+		// Mark the job's history as loaded, although reading it failed. Otherwise, saveRecord would hold back this run's record
+		// until the history can be read. A daemon can wait for that, but this process exits after the run.
 		j.isLoaded = true
 	}
 	return t.runSlot(ctx, j, p, leave)
@@ -232,8 +236,9 @@ func wasReportedToday(last *status.Record, now time.Time) bool {
 	return !last.Undelivered && !now.Truncate(reminderPeriod).After(last.Finished)
 }
 
-// awaitSlot waits until the planned run may begin, without blocking other jobs. The wait exceeds a second only if
-// another host's clock is ahead. It returns false if ctx ends first.
+// awaitSlot waits until the planned start of a run, without blocking other jobs. A run may not start before the previous run's
+// recorded end. The wait is therefore at most a second, unless the previous run was on a host whose clock is ahead. awaitSlot
+// returns false if ctx ends first.
 func (c *cluster) awaitSlot(ctx context.Context, j *job, p plan) bool {
 	now := c.o.Now()
 	if p.at.After(now) {

@@ -28,13 +28,15 @@ const (
 	// emergencyDeadline limits the time of one emergency backup.
 	emergencyDeadline = time.Hour
 
-	// maxSilence limits how long the local member may fail to respond. After a longer silence, the timer that measures how long
-	// the member has had no leader restarts from zero. maxSilence covers several requests, and is shorter than outageAfter.
+	// maxSilence is the longest gap between two responses of the local member that still counts as continuous observation.
+	// After a longer gap, the time that the member has spent without a leader is counted from zero again. maxSilence is long
+	// enough for several requests, and shorter than outageAfter.
 	maxSilence = outageAfter / 2
 )
 
-// outage detects from a member's status responses when the member has been without a leader for too long. A missing
-// response says nothing about the leader. After maxSilence without a response, the measurement restarts.
+// outage detects when a member has been without a leader for too long, based on the member's status responses. A member that
+// does not respond may or may not have a leader. After maxSilence without a response, the time without a leader is therefore
+// counted from zero again.
 type outage struct {
 	member       uint64
 	lastResponse time.Time // when the member last responded
@@ -42,8 +44,8 @@ type outage struct {
 	leaderSince  time.Time // when the member began to report a leader; zero if it has no leader
 	isOngoing    bool      // whether an outage is in progress
 
-	// hadStableLeader reports that the member was seen with a leader for at least outageAfter. If so, existing
-	// emergency backups belong to an earlier outage.
+	// hadStableLeader is true once the member has been seen with a leader for at least outageAfter. Any emergency backup that
+	// exists when a new outage begins must then be from an earlier outage.
 	hadStableLeader bool
 }
 
@@ -123,8 +125,9 @@ func (w *watcher) poll() {
 			return
 		}
 
-		// End the outage if this host no longer has a member of the cluster. Also end it if the other members have
-		// quorum, which means that the local member was replaced or is down.
+		// Stop tracking the outage in two cases. Either this host no longer has a member of the cluster, or the local member
+		// has long been silent while the other members have quorum. In the second case, the local member was replaced or is
+		// down.
 		isSilent := now.Sub(v.outage.lastResponse) > status.Stale
 		if err == nil || isSilent && w.cluster.hasQuorum(now) {
 			v.outage = outage{}
@@ -210,8 +213,8 @@ func (w *watcher) end() {
 		Text: fmt.Sprintf("%s: the outage of member %s is over", c.config.Name, e.Member)})
 }
 
-// setLocalHasLeader records whether the local member has a leader. The status stops showing the emergency as soon as the member
-// has a leader. The outage itself ends only after the member has had a leader for outageAfter.
+// setLocalHasLeader records whether the local member has a leader. As soon as it has one, the cluster's status stops showing an
+// emergency. The watcher is more cautious: it considers the outage over only after the member has had a leader for outageAfter.
 func (c *cluster) setLocalHasLeader(hasLeader bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -227,8 +230,8 @@ func (c *cluster) setEmergency(e *status.Emergency) (before *status.Emergency) {
 	return before
 }
 
-// save takes an emergency backup. The backup ignores the limit on concurrent runs. At shutdown, it gets the grace
-// period to finish.
+// save takes an emergency backup. The backup does not count toward the limit on concurrent job runs. If the daemon shuts down,
+// the backup gets the same grace period to finish as a running job.
 func (w *watcher) save(m *LocalMember, now time.Time) {
 	c := w.cluster
 	v := w.state
@@ -253,7 +256,9 @@ func (w *watcher) save(m *LocalMember, now time.Time) {
 	c.log.Error("an emergency backup was taken", "member", m.Name, "backup", id)
 	what := fmt.Sprintf("%s; %s was backed up as %s", c.describeOutage(m), m.Name, id)
 	c.addTrouble("emergency", errors.New(what))
-	if before.Backup == "" { // report only the first backup: without a leader, the data does not change
+	// Send an event only for the first emergency backup of an outage. Later backups hold the same data, because a member
+	// without a leader accepts no writes.
+	if before.Backup == "" {
 		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups,
 			Text: fmt.Sprintf("%s: saved an emergency backup from %s: %s", c.config.Name, m.Name, id)})
 	}

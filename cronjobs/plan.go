@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-// MaxMissed is the largest number of missed slots that a record reports.
+// MaxMissed caps the count of skipped scheduled runs that a [status.Record] reports.
 const MaxMissed = 10_000
 
 // pastRuns summarizes the earlier runs of a job, for planning the next run.
@@ -17,14 +17,15 @@ type pastRuns struct {
 	last     *status.Record // the newest run; nil if unknown
 	neverRan bool           // whether the records confirm that the job never ran
 
-	// needsRerun requests an immediate run, because the last run failed on another instance or backed up an earlier lineage.
+	// needsRerun requests an immediate run. It is set if the last run failed on another instance, or if that run's backup is
+	// from before the cluster was restored or recreated.
 	needsRerun bool
 
-	// from is the time from which slots are considered if no last run is known.
+	// from is where planning starts if no last run is known. Scheduled times before it are ignored.
 	from time.Time
 
-	// since is when the current schedule took effect. Earlier slots are ignored. It is zero if the last run had the
-	// same schedule.
+	// since is when the job's schedule was changed. Scheduled times before the change are ignored. since is zero if the
+	// schedule has not changed since the last run.
 	since time.Time
 }
 
@@ -32,16 +33,16 @@ type pastRuns struct {
 type plan struct {
 	slot   time.Time
 	at     time.Time // when the run begins; a time in the past means immediately
-	missed int       // number of earlier slots that were not run
+	missed int       // number of earlier scheduled times at which the job did not run
 
 	isExtra bool // whether the run repeats a failed run outside the schedule; see [recheck]
 }
 
 // planNext decides for which slot (scheduled time) a job runs next.
 //
-// If several slots have passed, the job runs only for the newest, and the others count as missed. There is one exception: slots
-// that passed while a successful run was still in progress all count as missed. If that run failed, the job still runs for the
-// newest slot.
+// If several slots have passed, the job runs only for the newest, and the others count as missed. If the newest slot passed
+// while the previous run was still in progress, the result of that run decides. After a success, the newest slot counts as
+// missed too, and the job waits for the next one. After a failure, the job still runs for the newest slot.
 func planNext(j config.Job, jitter time.Duration, p pastRuns, now time.Time) plan {
 	base := p.from.Add(-jitter)
 	var busyUntil time.Time
@@ -73,8 +74,8 @@ func planNext(j config.Job, jitter time.Duration, p pastRuns, now time.Time) pla
 		return plan{slot: slot, at: at}
 	}
 
-	// Skip ahead to the newest scheduled time that has passed. Latest returns zero if that time was years ago, and slot then
-	// stays unchanged.
+	// Skip ahead to the most recent scheduled time. Schedule.Latest does not find a time that lies years in the past, and
+	// returns zero instead. In that case, slot keeps its value.
 	if newest := j.Schedule.Latest(now.Add(-jitter)); newest.After(slot) {
 		slot = newest
 	}
@@ -97,8 +98,9 @@ func planFirstBackup(j config.Job, jitter time.Duration, base, now time.Time) pl
 	return plan{slot: slot, at: slot.Add(jitter), missed: j.Schedule.Between(base, slot, MaxMissed)}
 }
 
-// planNow plans an immediate run. The run counts as the run for the most recent scheduled time (slot), so that a CronJob leaves
-// the same job history as a daemon. If the job has already run for that time, [planUnscheduled] plans the run instead.
+// planNow plans an immediate run, and attributes it to the most recent scheduled time. A run that a Kubernetes CronJob starts
+// thus leaves the same job history as a run of the daemon. If the job has already run for that time, [planUnscheduled] plans
+// the run instead.
 func planNow(j config.Job, last *status.Record, now time.Time) plan {
 	latest := j.Schedule.Latest(now)
 	if latest.IsZero() || last != nil && !last.Slot.Before(latest) {
@@ -115,9 +117,9 @@ func planNow(j config.Job, last *status.Record, now time.Time) plan {
 // planUnscheduled plans a run outside the schedule. Every run needs a slot, the time that identifies it. This run's slot is the
 // current second, or the first second after the last run if that is later.
 //
-// Two runs must not share a slot, for two reasons: only one result can be stored per slot, and any work done since a slot's
-// time is credited to that slot's run. If the slot is in the future, the run waits for it, so that its backup is not older than
-// the slot.
+// Two runs must not share a slot, for two reasons. First, only one result can be stored per slot. Second, a run treats any work
+// that was done after its slot, such as a backup, as its own work. If the slot is in the future, the run waits until then, so
+// that its backup is not older than the slot.
 func planUnscheduled(last *status.Record, now time.Time) plan {
 	p := plan{slot: now.Truncate(time.Second).UTC(), at: now}
 	if last == nil {
@@ -130,13 +132,14 @@ func planUnscheduled(last *status.Record, now time.Time) plan {
 	}
 
 	free := ran.Truncate(time.Second).Add(time.Second).UTC()
-	if free.After(p.slot) && !duration.IsFuture(free, now) { // a time far in the future comes from a wrong clock
+	// Do not wait for a time far in the future. Such a time means that the last run was recorded with a wrong clock.
+	if free.After(p.slot) && !duration.IsFuture(free, now) {
 		p = plan{slot: free, at: free}
 	}
 	return p
 }
 
-// nearbySlots caches a job's slots before and after the current time, for the status page and the metrics.
+// nearbySlots caches a job's scheduled times before and after the current time, for the status page and the metrics.
 type nearbySlots struct {
 	expected time.Time // see [status.Job.Expected]
 	next     time.Time // when the next run begins

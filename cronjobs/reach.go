@@ -15,19 +15,20 @@ const (
 	// reachRetry is the time until the next reachability check after a failed check.
 	reachRetry = 5 * time.Second
 
-	// reachGrace is how long the active instance stays active after it has failed to reach the members or the stores. Within
-	// this time, any passive instance that has the same problem withdraws from the election. If an outage affects all
-	// instances, no instance is then left to take over, so no handover happens.
+	// reachGrace is how long the active instance stays active after it has failed to reach the members or the stores. The delay
+	// avoids a useless handover when an outage affects all instances. During the delay, the passive instances notice the outage
+	// too and withdraw from the election, so none of them takes over.
 	reachGrace = reachPeriod + 10*time.Second
 
-	// reachBackoff is how long a passive instance waits before it rejoins the election, after it could not reach the members or
-	// the stores for longer than reachGrace. The wait lets the active instance notice first that access works again, so that it
-	// stays active.
+	// reachBackoff applies to a passive instance that could not reach the members or the stores for longer than reachGrace.
+	// When its access works again, the instance waits for reachBackoff before it rejoins the election. The active instance may
+	// have had the same outage. The wait gives it time to notice the recovery, so that it does not hand the cluster over.
 	reachBackoff = 3 * reachRetry
 
-	// relapseWithin is the period after a backoff in which another failed check counts as a relapse. A relapse doubles the next
-	// backoff. The reason is overload: it makes the checks of all instances fail intermittently, so one successful check does
-	// not show that an instance is fit to take over.
+	// relapseWithin is how long an instance must stay free of failed reachability checks after it rejoins the election. If a
+	// check fails sooner, the instance waits twice as long before it rejoins the next time. This guards against overload, which
+	// makes the checks of all instances fail intermittently. One successful check then does not show that an instance is fit to
+	// take over.
 	relapseWithin = 2 * time.Minute
 
 	// maxBackoff is the longest time that an instance stays out of the election after its checks pass again.
@@ -43,9 +44,9 @@ type reacher interface {
 
 // failureStreak tracks the latest series of consecutive failed checks.
 type failureStreak struct {
-	began        time.Time     // zero if the last check passed
+	began        time.Time     // when the first check of the series failed; zero if the last check passed
 	backoffUntil time.Time     // when a passive instance may rejoin the election; see [reachBackoff]
-	backoff      time.Duration // length of the last backoff
+	backoff      time.Duration // length of the last wait before rejoining the election
 }
 
 func (l *failureStreak) update(hasFailed bool, now time.Time) {
@@ -85,8 +86,8 @@ func (l *failureStreak) disqualifies(isActive bool, now time.Time) bool {
 // watchReach periodically checks that this instance can reach the members and the stores, until ctx ends or the cluster
 // is stopped.
 //
-// Holding the election lock does not prove access. The lock needs no store, and its connection stays open after
-// certificates expire.
+// An instance can hold the election lock and still be unable to take backups. Holding the lock requires no access to a store.
+// The lock's connection to etcd also stays open after the certificates expire, although new connections fail.
 func (c *cluster) watchReach(ctx context.Context, w reacher) {
 	ctx, cancel := c.untilStopping(ctx)
 	defer cancel()
@@ -133,8 +134,9 @@ func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 	return hasChanged
 }
 
-// sawCommonFailureEnd reports whether another instance has just recovered from failed snapshots. If so, the snapshots probably
-// failed on all instances for the same reason, and that reason is gone. It updates c.failedPeer. c.mu must be held.
+// sawCommonFailureEnd reports whether another instance has just taken a snapshot successfully after its previous one failed. If
+// so, the snapshots of all instances probably failed for one shared reason, which is now gone. The method also updates
+// c.failedPeer. c.mu must be held.
 func (c *cluster) sawCommonFailureEnd() bool {
 	j := c.job(jobname.Snapshot)
 	if j == nil || j.last == nil {
@@ -150,8 +152,8 @@ func (c *cluster) sawCommonFailureEnd() bool {
 	return hasEnded
 }
 
-// isEligible reports whether this instance is expected to save backups to all stores. An ineligible instance leaves the cluster
-// to another instance, because the cause may be local, such as a broken mount.
+// isEligible reports whether this instance is likely to succeed in saving backups to all stores. If not, it lets another
+// instance run the cluster's jobs, because the problem may affect only this host, as a broken mount does.
 func (c *cluster) isEligible() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,37 +10,38 @@ import (
 )
 
 const (
-	// recheckPeriod is how often a failed job checks whether a problem has disappeared from the cluster's health verdict. The check
-	// makes no requests.
+	// recheckPeriod is how often the daemon checks, for a failed job, whether one of the cluster's health problems has
+	// disappeared. If so, the job is worth repeating. The check uses the last observation, so it sends no requests.
 	recheckPeriod = 10 * time.Second
 
 	// probePeriod is the time between two calls of MayPass for a failed job.
 	probePeriod = time.Minute
 
-	// warningPeriod is the time between two calls of MayPass for an audit that has only warnings. Warnings raise no
-	// alert, and many clusters have them permanently.
+	// warningPeriod applies when the last audit passed with warnings. It is the time between two calls of MayPass, which checks
+	// whether a warning was fixed. The period is long, because warnings raise no alert, and many clusters have them
+	// permanently.
 	warningPeriod = 10 * time.Minute
 
 	// putOffFor is the wait before retrying a job that was put off for lack of disk space or memory.
 	putOffFor = time.Hour
 
-	// nearSlot is the period before a job's next slot in which no extra run is started.
+	// nearSlot suppresses needless retries: a failed job is not repeated if its next scheduled run is at most this far away.
 	nearSlot = time.Minute
 )
 
-// rechecker is a [Worker] that can check whether a failed job is worth repeating before its next slot.
+// rechecker is a [Worker] that can check whether a failed job is worth repeating before its next scheduled run.
 type rechecker interface {
-	// MayPass reports whether the cause of a failed run seems to be gone. It covers causes that observations do not
-	// show, and is much cheaper than a run.
+	// MayPass reports whether the cause of a failed run seems to be gone. It checks for causes that the daemon's regular
+	// observation of the members and stores cannot see. It is much cheaper than running the job again.
 	MayPass(ctx context.Context, last status.Record) bool
 }
 
 // recheck holds the state for scheduling extra runs of a failed job. Only the job's own goroutine uses it.
 type recheck struct {
-	reasons  []string // kinds of the problems in the cluster's last verdict
+	reasons  []string // kinds of health problems that the cluster had at the last check
 	isWanted bool
 	probed   time.Time
-	slot     time.Time     // slot of the last run
+	slot     time.Time     // scheduled time of the last run
 	pause    time.Duration // minimum wait before the next extra run; doubles with each extra run, to limit the cost
 }
 
@@ -71,12 +72,15 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 	case last.Passed:
 		r.isWanted = probe(warningPeriod)
 	case j.Name == jobname.Defrag:
-		// Defragmentation disturbs the members. Repeat the failed job only if MayPass has just found that no member needs
-		// defragmenting. Such a run defragments nothing, and only replaces the job's failed result with a success.
+		// Defragmentation disturbs the members, so a failed defrag job is not normally repeated. The exception is when MayPass
+		// has just found that no member needs defragmenting any more. The repeated run then leaves the members alone, and only
+		// replaces the job's failed result with a success.
 		r.isWanted = probe(probePeriod)
 	case c.hasImproved(j):
 		r.isWanted = true
-	case last.Finished.Before(termStart): // the run may have failed with another configuration or on another host
+	// Repeat a run that failed before this instance became active, because it may have used another configuration or another
+	// host.
+	case last.Finished.Before(termStart):
 		r.isWanted = true
 	case last.Kind == status.KindPutOff:
 		r.isWanted = r.isWanted || now.Sub(last.Finished) >= putOffFor
@@ -88,7 +92,7 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 
 func hasWarnings(r *status.Record) bool { return r.Audit != nil && r.Audit.Count("warn") > 0 }
 
-// hasImproved reports whether a problem has disappeared from the cluster's verdict since the previous call for j.
+// hasImproved reports whether one of the cluster's health problems has disappeared since the previous call for j.
 func (c *cluster) hasImproved(j *job) bool {
 	now := c.o.Now()
 	before := j.recheck.reasons
@@ -100,7 +104,8 @@ func (c *cluster) hasImproved(j *job) bool {
 	return slices.ContainsFunc(before, func(kind string) bool { return !slices.Contains(j.recheck.reasons, kind) })
 }
 
-// isExtraDue reports whether an extra run should start now, ahead of the planned run. The cluster's mu must be held.
+// isExtraDue reports whether the job should be repeated now, outside its schedule, instead of waiting for the planned run. The
+// cluster's mu must be held.
 func (j *job) isExtraDue(planned plan, now time.Time) bool {
 	r := &j.recheck
 	return r.isWanted && planned.slot.Sub(now) > nearSlot && now.Sub(r.slot) >= r.pause
@@ -116,7 +121,7 @@ func (r *recheck) begin(p plan) {
 	}
 }
 
-// pause waits before the next attempt of a run. It returns early if the cluster's verdict improves.
+// pause waits before the next attempt of a run. It returns early if one of the cluster's health problems disappears.
 func (r *run) pause(ctx context.Context, d time.Duration) {
 	c := r.term.opened.cluster
 	if _, ok := r.term.opened.worker.(rechecker); !ok {

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// recordTimeout limits the time to write a record. A record is written even after this instance's term has ended, so the write
-	// needs a limit of its own.
+	// recordTimeout limits the time to write the record of a run. The write needs a limit of its own, because it continues even
+	// if this instance stops being active and the job's context is canceled.
 	recordTimeout = 10 * time.Second
 
 	// maxUnsaved is the maximum number of unsaved records per job. A store retains the same number of records.
 	maxUnsaved = 100
 
-	// maxRecordWait is how long an unsaved record keeps this instance from handing the cluster over. It is long enough
-	// for a store to restart.
+	// maxRecordWait limits how long this instance delays a handover to another instance because a job's result is not yet
+	// stored. It is long enough for a store to restart.
 	maxRecordWait = 10 * time.Minute
 )
 
@@ -34,7 +34,7 @@ func errorKind(err error) string {
 	case isLate:
 		return status.KindDeadline
 	case hasKind && own.Kind() == status.KindChanges:
-		// Errors of the change log get their own kind, because a later successful backup does not fix them.
+		// Damage in the stored log of etcd changes gets its own kind, because a later successful backup does not repair it.
 		return status.KindChanges
 	case hasKind && own.Kind() == status.KindPutOff:
 		return status.KindPutOff
@@ -52,9 +52,11 @@ func errorKind(err error) string {
 
 // isFinal reports whether retrying the job after err is pointless.
 //
-// Usage errors, permanent failures and audit findings are always final. Failed verifications and safety checks are final
-// except in the snapshot job, where they can clear up, for example when a new leader is elected. A joined error is final only
-// if all its parts are final, so a store that was briefly unavailable gets another attempt.
+// Usage errors, permanent failures and audit findings are always final. A failed verification or safety check is also final,
+// except in the snapshot job. There, a retry can succeed, for example after etcd has elected a new leader.
+//
+// A joined error is final only if all its parts are final. If one part says that a store was briefly unavailable, the job is
+// therefore retried.
 //
 //nolint:errorlint // each error of the tree is checked by itself
 func isFinal(job jobname.Name, err error) bool {
@@ -101,12 +103,13 @@ func (o *openCluster) finishRun(ctx context.Context, j *job, r status.Record) {
 	isNew := !r.Job.Traits().Watch || hasChanged
 	c.logRun(r, isNew)
 	if isNew && r.Job.Traits().Watch && !r.Passed {
-		// Refresh the cluster's verdict, which determines the alert for this failure.
+		// Observe the cluster again now. The alert for this failure depends on the cluster's current health.
 		signal(c.observeNow)
 	}
 
 	c.o.Ran(r)
-	stored := r // copy r, because j.last points to it
+	// Work on a copy, because j.last points to r, and other goroutines may read it.
+	stored := r
 	stored.Undelivered = c.notifyRun(j, before, failing, r)
 	if r.Passed {
 		c.o.Passed(c.config.Name, j.Job)
@@ -148,8 +151,8 @@ const (
 	// which case it is about to lose the election lock anyway.
 	ineligibleAfter = 30 * time.Second
 
-	// ineligibleFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
-	// the interval of most schedules.
+	// ineligibleFor is how long an instance whose snapshots keep failing lets other instances run the cluster's jobs. It is
+	// longer than the interval between two snapshots in most schedules.
 	ineligibleFor = 24 * time.Hour
 )
 
@@ -179,8 +182,8 @@ func unreportedMisses(last *status.Record) int {
 	return last.Missed
 }
 
-// saveRecord writes the record of a run, even if the term has just ended. If no store accepts the record, it is queued
-// in memory, and later records queue behind it.
+// saveRecord writes the record of a run, even if this instance has just stopped being active. If no store accepts the record,
+// it is queued in memory, and later records queue behind it.
 func (o *openCluster) saveRecord(ctx context.Context, j *job, r status.Record) {
 	c := o.cluster
 	c.mu.Lock()
@@ -201,9 +204,9 @@ func (o *openCluster) saveRecord(ctx context.Context, j *job, r status.Record) {
 
 // flushRecords writes the unsaved records, oldest first. It stops at the first failed write and returns the error.
 //
-// The caller must first read the job's last stored record; see [job.mergeRecords]. Another instance may have stored a later
-// record in the meantime. That instance did not know of this instance's unsaved runs, so its record reports them as missed.
-// Writing the unsaved records would contradict that report.
+// The caller must first read the job's last stored record, and let [job.mergeRecords] drop the unsaved records that are not
+// newer. The reason is that another instance may have stored a later record in the meantime. That instance did not know of the
+// runs whose records are unsaved here, so it reported them as missed. Writing their records now would contradict that report.
 func (o *openCluster) flushRecords(ctx context.Context, j *job) error {
 	c := o.cluster
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)

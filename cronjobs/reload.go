@@ -28,7 +28,8 @@ func (d *Daemon) Reload() (err error) {
 		d.reloadErr = err.Error()
 		d.mu.Unlock()
 		d.o.Log.Error("the new configuration was rejected", "error", err)
-		return err // the error already names the file and lines, or the cluster
+		// Return the error unwrapped. It already names the configuration file and its lines, or the faulty cluster.
+		return err
 	}
 
 	d.o.Use(file)

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// errInterrupted is the error of a run whose term or process has ended. Such a run writes no record,
-// so that the next active instance runs its slot.
+// errInterrupted is the error of a run that was cut short because this instance stopped being active or is exiting. Such a run
+// writes no record, so the next active instance repeats it.
 var errInterrupted = errors.New("the run was interrupted")
 
 // run holds the state of one scheduled run of a job, across all its attempts.
@@ -24,12 +24,15 @@ type run struct {
 	job        *job
 	record     status.Record
 	deadline   time.Time
-	nextSlotAt time.Time                    // when the next slot is due; zero if there is no next slot
-	audit      atomic.Pointer[status.Audit] // result of the last audit attempt; atomic because a hung attempt may still set it
-	backup     atomic.Value                 // id of the saved backup, as a string
+	nextSlotAt time.Time // when the next slot is due; zero if there is no next slot
+	// audit is the result of the last audit attempt. It is atomic because an attempt that hangs is abandoned, and may still
+	// write its result later.
+	audit  atomic.Pointer[status.Audit]
+	backup atomic.Value // id of the saved backup, as a string
 }
 
-// run waits until the job may start, runs the slot that is due, and records the result. It returns false if no run was completed.
+// run waits until the job may start, runs it for the scheduled time that is due, and records the result. It returns false if no
+// run was completed.
 func (t *term) run(ctx context.Context, j *job) bool {
 	c := t.opened.cluster
 	leave, ok := c.enter(ctx, j.Name)
@@ -38,7 +41,8 @@ func (t *term) run(ctx context.Context, j *job) bool {
 	}
 	defer leave()
 
-	p, _ := c.decide(j, c.o.Now()) // plan again, because slots may have elapsed during the wait
+	// Plan again, because further scheduled times may have passed while c.enter was waiting.
+	p, _ := c.decide(j, c.o.Now())
 	if p.slot.IsZero() || p.at.After(c.o.Now()) {
 		return false
 	}
@@ -48,8 +52,8 @@ func (t *term) run(ctx context.Context, j *job) bool {
 	return !errors.Is(err, errInterrupted)
 }
 
-// runSlot runs a planned slot, and records the result unless the run was interrupted. It returns the run's record and error. The
-// caller must call [cluster.enter] first, and pass the function that it returns.
+// runSlot runs a job as planned in p, and records the result unless the run was interrupted. It returns the run's record and
+// error. The caller must call [cluster.enter] first, and pass the function that enter returns as leave.
 func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
 	c := t.opened.cluster
 	now := c.o.Now()
@@ -81,7 +85,8 @@ func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (statu
 	if err != nil {
 		c.addTrouble(string(j.Name), err)
 	}
-	if !j.Name.Traits().Watch { // a watch job only reads, so there is nothing new to observe
+	// Observe the effects of the job. A frequent read-only job such as health has none, so it needs no observation.
+	if !j.Name.Traits().Watch {
 		signal(c.observeNow)
 	}
 	return r.record, err
@@ -139,8 +144,8 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 	}
 }
 
-// logRetry logs that an attempt failed and will be retried. A watch job that was already failing is logged at debug
-// level, because logRun reports a changed error at the end of the run.
+// logRetry logs that an attempt failed and will be retried. If a frequent job such as health was already failing, the message
+// has debug level only. A new error is not hidden by this, because logRun reports it at the end of the run.
 func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
 	c := r.term.opened.cluster
 	level := slog.LevelWarn
@@ -215,9 +220,9 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 	}), true
 }
 
-// acquire waits until the gate, which limits the daemon's concurrent runs, admits this run. For an exclusive job, it also takes
-// the cluster's exclusive semaphore. It never holds one of the two while it waits for the other. It returns false if ctx ends
-// or the cluster is stopped.
+// acquire waits until this run may start. Every run needs a place in c.gate, which limits the daemon's concurrent runs. An
+// exclusive job also needs the semaphore c.exclusive. acquire never holds the place while it waits for the semaphore, or the
+// reverse. It returns false if ctx ends or the cluster is stopped.
 func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 	ctx, cancel := c.untilStopping(ctx)
 	defer cancel()
@@ -233,12 +238,13 @@ func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 		default:
 		}
 
-		// Another exclusive job is running. While this run waits for that job, it leaves the gate, which limits the number of
+		// Another exclusive job is running, so this run must wait for it. Meanwhile, stop counting this run toward the limit of
 		// concurrent runs, so that another run can start.
 		c.gate.leave(name == jobname.Snapshot)
 		select {
 		case c.exclusive <- struct{}{}:
-			// The other job has finished. Release the semaphore at once, and wait for the gate's admission again.
+			// The other exclusive job has finished. This run gave up its place among the concurrent runs, and must not hold the
+			// semaphore while it waits for a new place. So release the semaphore and start over.
 			<-c.exclusive
 		case <-ctx.Done():
 			return false

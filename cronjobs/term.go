@@ -12,21 +12,22 @@ import (
 )
 
 const (
-	// maxSleep is the longest sleep of a job's loop. It limits how late a slot is noticed after a clock change or a
-	// suspend of the host.
+	// maxSleep is the longest time that a job's loop sleeps before it looks at the clock again. It limits how late a job starts
+	// after the clock was changed or the host was suspended.
 	maxSleep = time.Minute
 
 	// flushPause is the time between two attempts to write records that no store has accepted.
 	flushPause = time.Minute
 
-	// interruptedPause is the pause after a run that did not complete, which usually means that the term is ending.
+	// interruptedPause is the pause after a run that did not complete. Such a run usually means that this instance is about to
+	// stop being active.
 	interruptedPause = time.Second
 )
 
 // term is a period during which this instance is active for the cluster.
 type term struct {
 	opened       *openCluster
-	lock         election.Term // lock.Unlocked is set if an etcd alarm blocks the lock
+	lock         election.Term // this instance's permission to be active; during an etcd alarm, it may be Unlocked
 	isConcurrent bool          // set for a run of [Daemon.Once] during which another instance may be active
 
 	// onSuspicious reports a suspicious backup. It is set only by [Daemon.Once]. A running daemon finds suspicious
@@ -34,8 +35,8 @@ type term struct {
 	onSuspicious func(store string, b *status.Backup)
 }
 
-// lead runs the jobs and the captures until the term ends, and returns when all have stopped. Jobs of a cluster
-// run concurrently, except the exclusive ones.
+// lead does the work of the active instance until ctx ends: it runs the jobs, and writes etcd's changes to the stores. It
+// returns when all of this work has stopped. The jobs of a cluster run concurrently, but only one exclusive job runs at a time.
 func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 	c := o.cluster
 	t := &term{opened: o, lock: lock}
@@ -43,7 +44,8 @@ func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 	c.mu.Lock()
 	c.isActive = true
 	c.saveFailed = false
-	now := c.o.Now().Round(0) // drop the monotonic reading: slots follow the wall clock
+	// Drop the monotonic clock reading, because a job's scheduled times refer to the wall clock.
+	now := c.o.Now().Round(0)
 	for _, j := range c.jobs {
 		j.isLoaded = false
 		j.termStart = now
@@ -60,7 +62,8 @@ func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 		}
 	}
 
-	// Captures run even without the lock. If two instances capture at once, a conditional write rejects the duplicate segment.
+	// Write etcd's changes to the stores even if this instance is active without the election lock. Two instances may then try
+	// to write the same file of changes. That is safe, because the write is conditional, so the store rejects the second copy.
 	if w, ok := o.worker.(Capturer); ok {
 		for _, store := range c.config.Capture {
 			wg.Go(func() { t.capture(ctx, w, store) })
@@ -68,7 +71,7 @@ func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 	}
 
 	wg.Wait()
-	// Do not return before the term ends, because the elector would then call this function again.
+	// Wait until this instance must stop being active. If this function returned earlier, the elector would call it again.
 	<-ctx.Done()
 
 	c.mu.Lock()
@@ -77,10 +80,10 @@ func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 	c.mu.Unlock()
 }
 
-// allows reports whether a job may run in this term.
+// allows reports whether a job may run now. While this instance is active without the election lock, only urgent jobs may.
 func (t *term) allows(name jobname.Name) bool { return !t.lock.Unlocked || name.Traits().Urgent }
 
-// loop runs a job at its slots until the term ends or the cluster is stopped.
+// loop runs a job at its scheduled times until this instance stops being active or the cluster is stopped.
 func (t *term) loop(ctx context.Context, j *job) {
 	c := t.opened.cluster
 	defer c.setPlan(j, plan{})
@@ -121,7 +124,7 @@ func (t *term) step(ctx context.Context, j *job, h *historySync) time.Duration {
 	return interruptedPause
 }
 
-// load reads the last record of a job, and marks the job's records as loaded for this term.
+// load reads the last record of a job from the stores, and sets j.isLoaded if the read succeeds.
 func (t *term) load(ctx context.Context, j *job) error {
 	if err := t.opened.readLast(ctx, j); err != nil {
 		return err
@@ -168,8 +171,8 @@ func (c *cluster) setPlan(j *job, p plan) {
 	j.plan = p
 }
 
-// historySync reads the last record of a job at the start of a term, and writes the records that no store
-// has accepted yet.
+// historySync keeps a job's history in sync with the stores. It reads the job's last record when this instance becomes active,
+// and writes the records that no store has accepted yet.
 type historySync struct {
 	term    *term
 	job     *job
@@ -178,7 +181,8 @@ type historySync struct {
 	lastErr string    // the last logged error, to avoid logging it again
 }
 
-// load reads the job's last record once per term. After a failure, it does nothing until the retry pause has elapsed.
+// load reads the job's last record, unless it has been read since this instance became active. After a failed read, load does
+// nothing until the retry pause has elapsed.
 func (h *historySync) load(ctx context.Context) {
 	c := h.term.opened.cluster
 	now := c.o.Now()
@@ -210,7 +214,8 @@ func (h *historySync) save(ctx context.Context) {
 	c := h.term.opened.cluster
 	if now := c.o.Now(); c.isLoaded(h.job) && !now.Before(h.next) {
 		h.next = now.Add(flushPause)
-		_ = h.term.opened.flushRecords(ctx, h.job) // saveRecord logged the first failure, and the status page shows the error
+		// Ignore the error. saveRecord has logged the first failed write, and the status page shows the later ones.
+		_ = h.term.opened.flushRecords(ctx, h.job)
 	}
 }
 
@@ -220,11 +225,11 @@ func (c *cluster) isLoaded(j *job) bool {
 	return j.isLoaded
 }
 
-// lacksLineage reports whether a store has fallen behind since the given run: another store has received a backup of a new
-// lineage (a new history of the cluster), and this store has only older lineages. c.mu must be held.
+// lacksLineage reports whether some store has no backup of the cluster's current lineage, while another store has received one
+// since the given run. A lineage is an unbroken history of the cluster, and a restore starts a new one. c.mu must be held.
 //
-// This happens after a restore. The process that captures changes then needs a new backup to start from, and saves that backup
-// only to the store that it writes to.
+// The stores can differ in this way after a restore. The task that writes etcd's changes to a store then needs a new backup to
+// start from, and saves that backup only to its own store.
 func (c *cluster) lacksLineage(last *status.Record) bool {
 	latest := c.lastSeen().Latest(status.Listed)
 	if latest == nil || !latest.Started.After(last.Finished) || latest.Started.After(c.o.Now()) {

@@ -32,9 +32,10 @@ func (c *cluster) noteVoters() {
 	}
 }
 
-// isChangeDue reports whether the snapshot job must run before its next slot because the voters have changed. c.mu must be held.
+// isChangeDue reports whether the snapshot job must run ahead of its schedule because the voters have changed. c.mu must be
+// held.
 //
-// Each change triggers one run, whatever its result. A failed run is repeated in the usual way; see [recheck].
+// Each change of the voters triggers only one run. If that run fails, it is repeated like any other failed run; see [recheck].
 func (c *cluster) isChangeDue(j *job, now time.Time) bool {
 	if j.Name != jobname.Snapshot || !j.isLoaded || j.last == nil {
 		return false
@@ -43,7 +44,8 @@ func (c *cluster) isChangeDue(j *job, now time.Time) bool {
 	voters := c.lastSeen().SettledVoters()
 	noticed := c.change.noticed
 	isCurrent := voters != nil && slices.Equal(voters, c.change.voters)
-	// A change that was noticed in the future is ignored, because it means that the clock was set back.
+	// The change needs a run if the last run started before the change was noticed. If noticed is later than now, the clock has
+	// been set back since then, and the change is ignored.
 	awaitsRun := j.last.Started.Before(noticed) && !noticed.After(now)
 	if !isCurrent || !awaitsRun || !j.plan.at.After(now) {
 		return false

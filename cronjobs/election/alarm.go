@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// errOutdated ends a term that runs without the lock. It means that the last successful read of the attendance list is too old.
+// errOutdated stops an instance that is active without the election lock. It means that too much time has passed since the
+// instance last read the list of running instances.
 var errOutdated = errors.New("this daemon cannot be sure that it should stay active, because its list of running daemons is out of date")
 
 // precedence is this instance's permission to be active while an etcd alarm blocks the election lock. [Acts] grants the
@@ -21,7 +22,7 @@ var errOutdated = errors.New("this daemon cannot be sure that it should stay act
 type precedence struct {
 	now   func() time.Time
 	lease time.Duration
-	entry Lock // this instance's entry on the attendance list, or nil if the list is empty
+	entry Lock // this instance's entry on the list of running instances, or nil if that list is empty
 
 	mu   sync.Mutex
 	seen time.Time // when [Acts] last confirmed that this instance may be active
@@ -52,8 +53,9 @@ func (p *precedence) confirm(at time.Time) {
 	p.seen = at
 }
 
-// waitDuringAlarm follows the election while an etcd alarm blocks the lock and no instance holds it. It returns in two
-// cases: this instance has served a term without the lock, or the caller should try to take the lock again.
+// waitDuringAlarm is called while an etcd alarm blocks the election lock and no instance holds the lock. It waits until [Acts]
+// allows this instance to be active without the lock, and then calls lead. It returns when this instance has stopped being
+// active, or earlier if the caller should try to take the lock again.
 func (e *Elector) waitDuringAlarm(ctx context.Context, lead func(context.Context, Term)) {
 	for {
 		began := e.o.Now()
@@ -98,7 +100,8 @@ func (e *Elector) deferTo(who string) {
 	e.deferredTo = who
 }
 
-// serveUnlocked runs a term without the lock. The term ends when the lock becomes available or another instance gets priority.
+// serveUnlocked makes this instance active without the election lock, and calls lead. That state ends when the lock becomes
+// available or another instance gets priority.
 func (e *Elector) serveUnlocked(ctx context.Context, p *precedence, lead func(context.Context, Term)) {
 	var lock Lock
 	why := e.term(ctx, p, true, lead, func(ctx context.Context) (err error) {
@@ -109,21 +112,24 @@ func (e *Elector) serveUnlocked(ctx context.Context, p *precedence, lead func(co
 	switch {
 	case errors.Is(why, errLocked):
 		if p.entry != nil {
-			// This instance had an entry on the attendance list, which proves that no other instance was active. The
-			// next term therefore need not wait.
+			// This instance has just obtained the lock. A new lock holder normally waits for any instance that is active
+			// without the lock to stop. That wait is unnecessary here: this instance was on the list of running instances while
+			// it was active itself, which proves that no other instance was active.
 			e.unlockedTermsEnd = e.o.Now()
 		}
 		e.serve(ctx, lock, lead)
 	case lock != nil:
-		// The lock was obtained, but the term had already ended for another reason. Give the lock back.
+		// watchPrecedence obtained the lock, but this instance had already stopped being active, for example because of a
+		// shutdown. The lock will not be used, so release it.
 		e.release(ctx, lock)
 	case errors.Is(why, errReturned):
 		_ = timer.Sleep(ctx, e.o.RetryPeriod)
 	}
 }
 
-// watchPrecedence checks once per retry period that this instance may still act without the lock. It always returns an error that
-// says why the term ends. If it was able to take the lock, it also returns the lock.
+// watchPrecedence checks once per retry period that this instance may still be active without the election lock. Each check
+// also tries to take the lock. The returned error is never nil, and says why the period without the lock is over. If the reason
+// is that the lock was obtained, the lock is returned too.
 func (e *Elector) watchPrecedence(ctx context.Context, p *precedence) (Lock, error) {
 	for {
 		if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
@@ -143,7 +149,8 @@ func (e *Elector) watchPrecedence(ctx context.Context, p *precedence) (Lock, err
 			return nil, taken
 		}
 		if !errors.Is(err, ErrAlarmed) {
-			// Try again later. The last successful check lets this instance stay active until the renew deadline.
+			// The request failed, so try again later. Meanwhile, this instance may stay active until RenewDeadline has passed
+			// since the last successful check.
 			continue
 		}
 

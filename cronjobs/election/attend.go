@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// listEntry is this instance's entry on the attendance list.
+// listEntry is this instance's entry on the list of running instances, which is kept in etcd.
 type listEntry struct {
 	mu    sync.Mutex
 	lock  Lock // nil while this instance is not on the list
@@ -21,9 +21,10 @@ type listEntry struct {
 // entry returns this instance's entry on the attendance list (the list of running instances), or nil if the entry cannot be
 // relied on.
 //
-// The entry must be at least one lease duration old. Another instance may have become active while the list was still empty.
-// After a lease duration, that instance has either seen the entry or stopped. The entry's lease must also have some time left,
-// or this instance would have to stop as soon as it became active.
+// The entry must be at least one lease duration old. Before the entry was written, another instance may have found the list
+// empty and become active without the lock. After a lease duration, that instance has either seen the entry or stopped.
+//
+// The entry's lease must also have some time left. Otherwise, this instance would have to stop as soon as it became active.
 func (e *Elector) entry() Lock {
 	a := &e.listEntry
 	a.mu.Lock()
@@ -42,11 +43,11 @@ func (a *listEntry) set(lock Lock, since time.Time) {
 	a.since = since
 }
 
-// attend keeps this instance on the attendance list until ctx ends. It does not log request errors, because taking the lock
-// fails for the same reasons.
+// attend keeps this instance on the list of running instances until ctx ends. It does not log failed requests, because the
+// attempts to take the election lock fail for the same reasons and are logged.
 //
-// The previous process may have left an entry with the same name, which soon expires. If the entry stays, attend reports that
-// another instance has the same name.
+// An earlier process may have left an entry with this instance's name. Such an entry soon expires. If the entry does not
+// expire, attend reports that another running instance has the same name.
 func (e *Elector) attend(ctx context.Context) {
 	var refused time.Time
 	for ctx.Err() == nil {
@@ -63,8 +64,9 @@ func (e *Elector) attend(ctx context.Context) {
 			refused = e.o.Now()
 		}
 
-		// The entry that has this instance's name may be left over from an earlier process. Give that entry two lease durations
-		// to expire before reporting a conflict, because etcd restarts all leases when it elects a new leader.
+		// The entry that has this instance's name may be left over from an earlier process, so let it expire before reporting a
+		// conflict. Wait for two lease durations instead of one, because etcd resets the expiry of all leases when it elects a
+		// new leader.
 		if !refused.IsZero() && e.o.Now().Sub(refused) > 2*e.o.LeaseDuration {
 			e.nameConflict.set(fail.WithHint(fmt.Errorf("another instance has the name %s", e.o.Self),
 				"give each instance its own name with --instance"))
@@ -82,17 +84,18 @@ func (e *Elector) attend(ctx context.Context) {
 			}
 		}
 
-		// Stop relying on the list entry first, and remove the entry only after a pause. Any work that relied on the entry can
-		// then end before other instances see that the entry is gone.
+		// Leave the list of running instances in two steps. First tell the rest of this process that the entry is gone, and
+		// pause. Then remove the entry from etcd. Work that was allowed only because of the entry can thus end before other
+		// instances see the removal.
 		e.listEntry.set(nil, time.Time{})
 		_ = timer.Sleep(ctx, e.stopMargin())
 		e.release(ctx, lock)
 	}
 }
 
-// shouldLeaveList reports whether this instance should remove itself from the attendance list (the list of running instances).
-// An instance that is unfit for its work leaves if other instances are listed, or if it can do no work at all. During an etcd
-// alarm, every instance stays, because the list cannot be changed then.
+// shouldLeaveList reports whether this instance should remove itself from the list of running instances. An instance that has
+// trouble with its work ([Options.Fit]) leaves if another listed instance could take over. An instance that can do no work at
+// all ([Options.CutOff]) leaves in any case. During an etcd alarm, no instance leaves, because the list cannot be changed then.
 func (e *Elector) shouldLeaveList(ctx context.Context) bool {
 	if e.o.Fit() {
 		return false
@@ -114,5 +117,5 @@ func (e *Elector) release(ctx context.Context, lock Lock) {
 	}
 }
 
-// stopMargin returns the time between the end of a term and the end of its lease.
+// stopMargin returns how long an instance has to stop its work after it gives up renewing a lease, before the lease expires.
 func (e *Elector) stopMargin() time.Duration { return e.o.LeaseDuration - e.o.RenewDeadline }

@@ -13,10 +13,12 @@
 // instance.
 //
 // An etcd alarm makes it impossible to take the lock. During an alarm, one instance is therefore active without the lock; see
-// [Acts]. That instance stops within a retry period after another instance takes the lock. If it cannot read the lock, it stops
-// within a lease duration. To avoid an overlap, a new lock holder starts work no earlier than one lease duration after it first
-// saw that the lock was taken. This wait applies after each start of the process, and after each alarm that the process has
-// seen. An alarm that began and ended between two of its requests causes no wait.
+// [Acts]. After the alarm, another instance may take the lock. The instance without the lock then stops within a retry period,
+// or within a lease duration if it cannot read the lock.
+//
+// The two instances must not work at the same time. A new lock holder therefore starts work no earlier than one lease duration
+// after it first saw the lock held, by itself or by another instance. A process waits in this way after it starts, and after
+// each alarm that it has seen. It does not wait for an alarm that began and ended between two of its requests to etcd.
 package election
 
 import (
@@ -48,15 +50,16 @@ type Registry interface {
 	// long as the returned lock is renewed, even after ctx ends. Attend returns a [*TakenError] if the list already has an
 	// entry with the same name.
 	//
-	// The entry names the etcd member on this host. When that member is replaced, the entry is outdated and the lock is lost.
-	// During an etcd alarm the lock is kept, because no new entry could be written.
+	// The entry also names the etcd member on this host. If that member is replaced, the entry is outdated, and the returned
+	// Lock stops being held. During an etcd alarm, the outdated entry is kept instead, because no new entry could be written.
 	Attend(ctx context.Context) (Lock, error)
 
-	// Attending returns the current attendance list, read from a quorum.
+	// Attending returns the current list of running instances. The read requires a quorum.
 	Attending(ctx context.Context) (Attendance, error)
 
-	// Freed waits until the lock is free or has a new holder. It notices the change within half a retry period, so that the
-	// preferred instance can take the lock first. It returns an error if ctx ends or the lock can no longer be read.
+	// Freed waits until the lock is free or has a new holder. It must notice the change within half a retry period. That is the
+	// head start that the other instances give to the instance that [Prefer] selects for the lock. Freed returns an error if
+	// ctx ends or the lock can no longer be read.
 	Freed(ctx context.Context) error
 }
 
@@ -76,18 +79,18 @@ type Instance struct {
 	Member uint64 // the ID of the etcd member on the instance's host, or 0 if the host has no member
 }
 
-// Attendance lists the running instances of a cluster. It also holds the facts that decide which instance acts during an etcd
-// alarm.
+// Attendance lists the etcdha instances that are running for a cluster. It also holds the facts that decide which instance is
+// active while an etcd alarm blocks the election lock.
 type Attendance struct {
 	Active    string // the instance that holds the lock, or "" if the lock is free
 	Instances []Instance
 	Voters    []uint64 // the IDs of the voting members
 
-	// Self is this instance, whether or not it is on the list. It is nil until the id of the member
-	// on its host is known.
+	// Self describes this instance, even if it is not in Instances. Self is nil until the id of the etcd member on this host is
+	// known.
 	Self *Instance
 
-	Alarmed bool // an alarm forbids a new lock
+	Alarmed bool // whether an etcd alarm keeps every instance from taking the lock
 }
 
 // ErrAlarmed means that no instance can take the lock because of an etcd alarm.
@@ -97,7 +100,8 @@ var ErrAlarmed = errors.New("an etcd alarm is blocking the election lock, which 
 // an instance.
 const OnceSuffix = "/once"
 
-// TakenError names the instance that already holds the lock, or the requested entry on the attendance list.
+// TakenError is returned if the election lock, or the requested entry on the list of running instances, is already held. It
+// names the holder.
 type TakenError struct {
 	Who string
 }
@@ -110,20 +114,22 @@ type Options struct {
 	Self     string // name of this instance
 	Registry Registry
 
-	// Idle reports whether a handover would interrupt no work. It is called during a term.
+	// Idle reports whether another instance could take over without interrupting any work. It is called only while this
+	// instance is active.
 	Idle func() bool
 
 	// Fit reports whether this instance can do its work. If it cannot, it leaves the cluster to the other instances, if there are
 	// any. The default always returns true.
 	Fit func() bool
 
-	// CutOff reports whether this instance can do no work at all. It matters only while Fit returns false. An instance
-	// that is cut off leaves the attendance list even if it is the only entry, so that no instance hands over to it.
-	// The default always returns false.
+	// CutOff reports whether this instance can do no work at all. It is consulted only while Fit returns false. An unfit
+	// instance normally stays on the list of running instances if it is the only one listed. If CutOff returns true, it leaves
+	// the list even then, so that an instance that starts later does not hand over to it. The default always returns false.
 	CutOff func() bool
 
-	// Due measures how late the pending backup is. During an alarm, the instances may take turns to try the backup (see
-	// [Acts]), and Due returns how many turns have passed. The default always returns 0.
+	// Due reports how overdue the next backup is. During an etcd alarm, the instances may try that backup one after another,
+	// each for a fixed time called a turn; see [Acts]. Due returns the number of turns that have passed since the backup became
+	// due. The default always returns 0.
 	Due func() int
 
 	// Taken is called whenever another instance is seen to hold the lock, or to act without the lock during an alarm. It may be
@@ -141,8 +147,8 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// jitterFactor is the largest factor by which Kubernetes' components extend a retry period. The renew deadline has to
-// be longer than the extended period.
+// jitterFactor is the jitter factor that Kubernetes' leader election applies to its retry period. As in Kubernetes, the renew
+// deadline must be longer than the retry period multiplied by this factor.
 const jitterFactor = 1.2
 
 // Check returns a [fail.ErrUsage] error if the durations of an election are invalid.

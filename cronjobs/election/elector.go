@@ -29,8 +29,10 @@ type Elector struct {
 	seen       time.Time // when another instance was last seen to hold the lock
 	deferredTo string    // the other instance that takes the backups during the current alarm
 
-	// unlockedTermsEnd is the time by which every instance that acted without the lock must have noticed the lock and stopped. It is zero if
-	// unknown, as at the start and during an alarm. During a term, only the term's watch function uses this field.
+	// unlockedTermsEnd matters after an etcd alarm, during which instances may be active without the election lock. It is the
+	// time by which all such instances must have stopped, because they have had time to see that the lock is held again. It is
+	// zero if unknown, as at startup and during an alarm. While this instance is active, only the watch callback of
+	// [Elector.term] uses this field.
 	unlockedTermsEnd time.Time
 }
 
@@ -81,8 +83,8 @@ func (e *Elector) Trouble() (since time.Time, err error) {
 
 // Term is a period in which an instance is active.
 type Term struct {
-	// Unlocked is true if the instance is active without the election lock, because an etcd alarm blocks the lock. During such
-	// a term, the instance only takes backups.
+	// Unlocked is true if the instance is active without the election lock, because an etcd alarm blocks the lock. The instance
+	// then only takes backups.
 	Unlocked bool
 
 	// MayAct returns nil if this instance is sure to stay active for at least LeaseDuration minus RenewDeadline. Call it before
@@ -95,14 +97,17 @@ type Term struct {
 	MayAct func() error
 }
 
-// Run takes part in the election until ctx ends. It calls lead for each term, with a context that ends with the
-// term, and releases the lock when lead has returned. If lead returns early, the term ends. Run is called once.
+// Run takes part in the election until ctx ends. Each time this instance becomes active, Run calls lead with a context that
+// ends when the instance must stop. Run releases the lock after lead has returned. If lead returns early, the instance stops
+// being active. Run must be called only once.
 func (e *Elector) Run(ctx context.Context, lead func(context.Context, Term)) {
 	if r, ok := e.o.Registry.(io.Closer); ok {
-		defer func() { _ = r.Close() }() // any remaining keys expire with their leases
+		// Ignore the error. If Close leaves keys behind in etcd, they expire with their leases.
+		defer func() { _ = r.Close() }()
 	}
 
-	// This instance leaves the attendance list last. While it is listed, no other instance may act without the lock.
+	// Stay on the list of running instances until all other work has stopped, even after ctx ends. During an etcd alarm, this
+	// instance's entry keeps other instances from becoming active without the lock.
 	attending, leave := context.WithCancel(context.WithoutCancel(ctx))
 	var attendance sync.WaitGroup
 	attendance.Go(func() {
@@ -154,9 +159,9 @@ func (e *Elector) handleLockResult(ctx context.Context, lock Lock, err error, le
 	case isTaken:
 		e.lockFailure.resolve()
 		e.deferTo("")
-		// Another instance now holds the lock, so any instance that was active without the lock must stop within a lease
-		// duration. The holder waits that long before it starts work. Record the same deadline here, in case this instance
-		// takes the lock next.
+		// Another instance now holds the lock. Any instance that was active without the lock, during an etcd alarm, must
+		// therefore stop within a lease duration. A lock holder may not start work before then. Remember that time, because
+		// this instance may be the next holder.
 		e.noteLockTaken()
 		e.holder = taken.Who
 		e.seen = e.o.Now()
@@ -203,9 +208,9 @@ func (e *Elector) waitForPreferred(ctx context.Context) {
 	}
 }
 
-// attendance reads the attendance list (the list of running instances). If the result shows an etcd alarm, another instance may
-// be active without the lock. attendance then resets e.unlockedTermsEnd, so that this instance waits for the other one to stop
-// before it next becomes active.
+// attendance reads the list of running instances. If the result shows an etcd alarm, another instance may be active without the
+// lock. In that case, attendance resets e.unlockedTermsEnd. The next time this instance takes the lock, it then waits for the
+// other instance to stop before it starts work.
 func (e *Elector) attendance(ctx context.Context) (Attendance, error) {
 	a, err := e.o.Registry.Attending(ctx)
 	if err == nil && a.Alarmed {

@@ -11,8 +11,9 @@ import (
 
 // Prefer returns the name of the instance that should be active for a cluster, or "" if names is empty.
 //
-// It hashes each instance name together with the cluster name and picks the highest hash (rendezvous hashing). As a result,
-// all instances agree and the clusters spread evenly. When an instance starts or stops, only its own clusters move.
+// It hashes each instance name together with the cluster name and picks the highest hash (rendezvous hashing). As a result, all
+// instances make the same choice, and the clusters spread evenly. When an instance starts or stops, the choice changes only for
+// the clusters that this instance gains or loses.
 func Prefer(cluster string, names []string) string {
 	if len(names) == 0 {
 		return ""
@@ -23,16 +24,19 @@ func Prefer(cluster string, names []string) string {
 }
 
 func weight(cluster, name string) uint64 {
-	sum := sha256.Sum256([]byte(cluster + "\x00" + name)) // names contain no zero byte
+	// The zero byte separates the two names unambiguously, because a name cannot contain it.
+	sum := sha256.Sum256([]byte(cluster + "\x00" + name))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// Acts reports whether this instance should be active while an etcd alarm blocks the lock and no instance holds it. The
-// attends argument is true if this instance is renewing an entry on the attendance list.
+// Acts reports whether this instance should be active while an etcd alarm blocks the election lock and no instance holds the
+// lock. attends is true if this instance is renewing an entry on the list of running instances. due is the result of
+// [Options.Due]: how long the next backup has been overdue, in turns. A turn is the time that one instance gets to try it.
 //
-// Entries from before the alarm can still be renewed, and every instance sees them. If the list has entries, only the
-// first instance acts: the instances on a voter's host come first, in the order of the voter's id. The others follow by
-// name. An entry that is no longer renewed, as after a restart, makes the others wait until its lease ends.
+// No entry can be added to the list during an alarm, but existing entries can be renewed, and every instance sees them. If the
+// list has entries, only the first listed instance is active. Instances on a voter's host sort first, by the voter's id, and
+// the others follow by name. If the first entry is no longer renewed, as after a restart, the other instances wait until its
+// lease ends.
 //
 // If the list is empty, all instances have started after the alarm, and cannot see each other. Then:
 //
@@ -68,7 +72,7 @@ func (a Attendance) first() string {
 	}).Name
 }
 
-// actor returns the name of the instance that acts without a lock, or "" if it is not known.
+// actor returns the name of the instance that is active without the lock during an etcd alarm, or "" if it is not known.
 func (a Attendance) actor() string {
 	if len(a.Instances) > 0 {
 		return a.first()
@@ -76,7 +80,7 @@ func (a Attendance) actor() string {
 	return ""
 }
 
-// describeActor describes the instance that acts instead of this one, for the log.
+// describeActor returns a text for the log that says which other instance is active during an etcd alarm.
 func (a Attendance) describeActor() string {
 	switch {
 	case len(a.Instances) > 0:
@@ -101,8 +105,8 @@ func (a Attendance) rank(i Instance) uint64 {
 // hasOthers reports whether the list has an instance other than self. It ignores instances that exist for one run only.
 func (a Attendance) hasOthers(self string) bool { return len(a.names(self, "")) > 1 }
 
-// names returns self followed by the names of the other listed instances. It omits the name given as the second argument, and
-// the instances that exist for one run only.
+// names returns self, followed by the names of the other instances on the list. Among the others, it skips the instance named
+// by without, and any instance that exists for one run only (see [OnceSuffix]).
 func (a Attendance) names(self, without string) []string {
 	names := []string{self}
 	for _, i := range a.Instances {
