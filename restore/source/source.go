@@ -4,7 +4,7 @@
 //
 // Every command uses [Stores.Choose] to resolve a name to a backup and its changes.
 //
-// The package is not offered to other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package source
 
 import (
