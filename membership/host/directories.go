@@ -66,8 +66,8 @@ var wordEtcd = regexp.MustCompile(`(^|[^a-z])etcd($|[^a-z])`)
 // IsNamedAfterEtcd reports whether a path has the word "etcd", as /opt/etcd/ssl and /etc/etcd3.env do.
 func IsNamedAfterEtcd(name string) bool { return wordEtcd.MatchString(name) }
 
-// IsOfEtcd reports whether only etcd uses an existing directory or log, so that etcdha may change its owner and mode.
-// The path must be named after etcd, or contain nothing but etcd's data or WAL.
+// IsOfEtcd reports whether an existing directory or log file is used by etcd alone. Only then may etcdha change its owner and
+// mode. A path qualifies if it has the word "etcd" in it, or if it is a directory that holds only etcd's data or WAL.
 func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
 	target, err := filepath.EvalSymlinks(name)
 	if err != nil || slices.Contains(systemDirectories, target) {
@@ -75,22 +75,23 @@ func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
 	}
 
 	holdsOnly := func(dir string) bool { return filepath.Dir(dir) == name && isAloneInParent(dir) }
-	wal, _ := setup.WALDir() // if the WAL directory is unknown, only the other two tests apply
+	// If the WAL directory is unknown, the result depends only on the path's name and on the data directory.
+	wal, _ := setup.WALDir()
 	return IsNamedAfterEtcd(target) || holdsOnly(filepath.Join(setup.DataDir(), "member")) || holdsOnly(filepath.Clean(wal))
 }
 
 // DisksToTakeOver returns the existing directories whose owner must change from root to etcd's user before a new member
-// starts.
-//
-// One is the data directory, because a new disk belongs to root. The other is the parent of the WAL directory: etcd builds
-// the WAL there under a temporary name, and then renames it. That parent is omitted if it holds other files.
+// starts. There are at most two:
+//   - The data directory. If it is on a new disk, root owns it.
+//   - The parent of the WAL directory. etcd needs write access there, because it creates the WAL directory under a
+//     temporary name and then renames it. The parent is left out of the result if it also holds unrelated files.
 func DisksToTakeOver(setup *etcdflags.Setup, user string) []string {
 	if isRoot(user) || setup.HasDynamicUser() || setup.DataDir() == "" {
 		return nil
 	}
 
 	dirs := []string{filepath.Clean(setup.DataDir())}
-	wal, _ := setup.WALDir() // an unknown directory is left alone
+	wal, _ := setup.WALDir() // if the WAL directory is unknown, wal is "" and its parent keeps its owner
 	if wal != "" && isAloneInParent(filepath.Clean(wal)) {
 		dirs = append(dirs, filepath.Dir(filepath.Clean(wal)))
 	}
@@ -114,7 +115,8 @@ func (s *Service) prepareDirectories(ctx context.Context) error {
 	return s.makeDirectories(ctx, p)
 }
 
-// isAloneInParent reports whether the parent of a directory holds at most that directory, its copies that were set aside, and lost+found.
+// isAloneInParent reports whether the parent of dir holds nothing unrelated to dir. The allowed entries are dir itself, old
+// copies of dir that were renamed to dir.SUFFIX, and lost+found.
 func isAloneInParent(dir string) bool {
 	name := filepath.Base(dir)
 	isOther := func(e fs.DirEntry) bool {

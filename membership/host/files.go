@@ -87,7 +87,8 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 	return names, append(omitted, skipped...), cmp.Or(err, unresolved)
 }
 
-// MissingFiles returns the entries of list that expand to a file that cannot be read on this host; see [KeptFiles].
+// MissingFiles checks a list of files to back up. An entry of the list can stand for several files; see [KeptFiles].
+// MissingFiles returns each entry for which at least one file cannot be read on this host.
 func MissingFiles(list []string) []string {
 	isUnreadable := func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) != nil }
 	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool {
@@ -102,8 +103,9 @@ func KeysOfCA(certFile string) []string {
 	return slices.DeleteFunc([]string{stem + ".key", stem + "-key.pem"}, func(name string) bool { return !HasContent(name) })
 }
 
-// EssentialFiles returns the irreplaceable files that a kube-apiserver's unit names, plus the private key of the
-// kube-apiserver's client CA. It omits the private keys of other CAs, because those often exist on only one node.
+// EssentialFiles returns the irreplaceable files among those that a kube-apiserver's flags refer to. f is the systemd unit
+// that holds the flags. The result also includes the private key of the CA in --client-ca-file. It omits the private keys of
+// other CAs, because those keys often exist on only one node.
 func EssentialFiles(f *etcdservers.File) (all []string) {
 	unit := installer.Server{Args: f.Args}
 	for _, name := range unit.Values(append([]string{"etcd-cafile"}, filesearch.EssentialFlags...)...) {

@@ -17,8 +17,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Bootstraps reports whether a host's etcd would bootstrap a new cluster after losing its data. known is false if the
-// flags do not show it.
+// Bootstraps reports whether a host's etcd would bootstrap a new cluster after losing its data. The result known is false if
+// etcd's flags are not enough to answer the question.
 func Bootstraps(s *etcdflags.Setup) (bootstraps, known bool) {
 	return etcdflags.Bootstraps(append([]string{"--name=default"}, s.Flags...)) // etcd's default name
 }
@@ -81,7 +81,8 @@ func processOf(member datadir.Owner, readSetup func() *etcdflags.Setup) int {
 	return found[0].PID
 }
 
-// Here returns the member that runs on this host, or nil. If several members run here, the setup's --name selects one.
+// Here returns the cluster member that runs on this host, or nil. If several members run on this host, Here returns the
+// member whose name equals the --name flag in s.
 func Here(s *etcdflags.Setup, o *membership.Observation) *membership.Member {
 	if owner := s.Owner(); owner.Cluster != 0 && owner.Cluster != o.ClusterID {
 		return nil

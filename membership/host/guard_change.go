@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// apiRestartTimeout is how long to retry the Kubernetes API. The apiserver may still be restarting because "member
-// guard" has just run on another host.
+// apiRestartTimeout is how long failed calls to the Kubernetes API are retried. The user may just have run "etcdha member
+// guard" on another host, and the kube-apiserver there may still be restarting as a result.
 const apiRestartTimeout = time.Minute
 
 // Stages shows the progress of a change.
@@ -43,9 +43,12 @@ type Guard struct {
 	member   *membership.Member // the member on this host
 	path     string             // the file to change, or "" if it needs no change
 	old, new []byte
-	kubeadm  *apiserver.KubeClient // nil if kubeadm's configuration need not change
 
-	// stacked is the file of a ready apiserver on this host that uses only this etcd, or nil.
+	// kubeadm is the client through which kubeadm's ClusterConfiguration is updated. It is nil if no update is needed.
+	kubeadm *apiserver.KubeClient
+
+	// stacked is the manifest or unit of this host's kube-apiserver. It is set only if that kube-apiserver is ready and uses
+	// no etcd but the local one.
 	stacked *etcdservers.File
 }
 
@@ -146,10 +149,11 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 	}
 }
 
-// Apply makes the planned changes. For a restart, options must have Client, Observe, Who and Wait; Apply sets the other fields.
+// Apply makes the changes that [Guard.Plan] has computed. If the changes restart etcd, the caller must set the fields Client,
+// Observe, Who and Wait of options. Apply sets the other fields.
 //
-// It changes kubeadm's configuration before it restarts etcd. That change goes through an apiserver, which may depend on this
-// host's etcd.
+// Apply updates kubeadm's configuration first and restarts etcd afterward. The update needs a working kube-apiserver, and
+// that kube-apiserver may depend on this host's etcd.
 func (g *Guard) Apply(ctx context.Context, control *Control, options membership.RestartOptions, report Stages) error {
 	if g.kubeadm != nil {
 		report.Doing("change kubeadm's configuration in the cluster")
@@ -197,7 +201,9 @@ func (g *Guard) restart(ctx context.Context, control *Control, options membershi
 	options.Change = func() error { return replace("write", g.old, g.new) }
 	options.Undo = func() error {
 		err := replace("restore", g.new, g.old)
-		if err != nil { // restore the old file even if kubelet fails
+		// The restart with the old manifest has failed, possibly before the file was written. Put the old contents back
+		// anyway.
+		if err != nil {
 			return errors.Join(err, g.write(g.new, g.old))
 		}
 		return nil
@@ -217,7 +223,8 @@ func (g *Guard) restart(ctx context.Context, control *Control, options membershi
 	return err
 }
 
-// write replaces the file, unless somebody else has changed it.
+// write replaces the contents of g.path with after. It fails if the current contents differ from before, because somebody
+// else has then edited the file.
 func (g *Guard) write(before, after []byte) error {
 	data, err := textfile.Read(g.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

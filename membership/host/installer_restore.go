@@ -29,11 +29,12 @@ const (
 	// pull its images.
 	restoreLimit = time.Hour
 
-	// installerExitLimit is the time for an installer to end after a signal, and for its children to close their output.
+	// installerExitLimit is how long etcdha waits for an installer, such as k3s, to exit after SIGTERM. It also limits the
+	// wait for the installer's child processes to close their stdout and stderr.
 	installerExitLimit = 10 * time.Second
 )
 
-// InstallerRestore is the restore of a snapshot by the installer of this host.
+// InstallerRestore restores a snapshot by running this host's Kubernetes installer, such as k3s, RKE2 or k0s.
 type InstallerRestore struct {
 	Installer         *installer.Installer
 	program, snapshot string // absolute paths
@@ -121,7 +122,8 @@ func snapshotOutside(file, dir string) (string, error) {
 	return path, err
 }
 
-// Run renames the old data with a suffix, and runs the installer, which prints to out.
+// Run moves the old data out of the way by appending suffix to its directory name. It then runs the installer's restore
+// command, whose output goes to out.
 func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreLimit)
 	defer cancel()
@@ -193,7 +195,8 @@ func (r *InstallerRestore) command(ctx context.Context, out io.Writer, args ...s
 	return cmd
 }
 
-// pack writes the archive for k0s into a directory, and returns its path. k0s refuses an archive without a configuration.
+// pack creates the backup archive that "k0s restore" reads. It writes the archive into dir, and returns its path. The archive
+// holds the snapshot and a k0s configuration file, because k0s rejects an archive that lacks the configuration.
 func (r *InstallerRestore) pack(ctx context.Context, dir string, out io.Writer) (string, error) {
 	const configName = "k0s.yaml"
 	config, err := textfile.Read(r.Installer.Server.Config)

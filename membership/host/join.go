@@ -14,26 +14,27 @@ import (
 type Seen struct {
 	PeerURLs []string      // peer URLs of the member on this host
 	Data     bool          // the data directory contains etcd data
-	Owner    datadir.Owner // IDs in the local data; zero if the data is damaged
+	Owner    datadir.Owner // cluster ID and member ID stored in the local data; zero if the data is damaged
 	Revision int64         // revision of the local data, or 0 if unknown
 	Members  []quorum.ID   // members listed in the local data; empty if unknown
 
-	// Cluster is the observed cluster, normally the one that the local data belongs to. If that cluster has no quorum but
-	// a different cluster has, Cluster is the different cluster. Cluster is nil if no member answers.
+	// Cluster is the observed state of a cluster, or nil if no member answers. Normally it describes the cluster that the
+	// local data belongs to. There is one exception: if that cluster lacks quorum and a second cluster has quorum, Cluster
+	// describes the second cluster.
 	Cluster *membership.Observation
 }
 
 // Action is the next step toward a running member on this host.
 type Action string
 
-// Actions of a host.
+// The actions that [Decide] can choose for a host.
 const (
 	Nothing Action = "nothing"
 	Start   Action = "start"  // start etcd on its existing data
 	Join    Action = "join"   // add the member unless it is a learner already, start it, wait for it, and promote it
 	Remove  Action = "remove" // remove the member that has lost its data
 	Wait    Action = "wait"   // wait for the cluster to have quorum
-	Refuse  Action = "refuse" // refuse to use data that does not belong to the member
+	Refuse  Action = "refuse" // do not start etcd, because the local data does not belong to the member
 
 	Mistaken Action = "mistaken" // no data was found although the member is running, so the data must be elsewhere
 )
@@ -116,11 +117,11 @@ func withData(s Seen) Decision {
 	return Decision{Action: Start, Serves: true, Why: "this host has etcd data, but etcd is not running"}
 }
 
-// isAhead reports whether the local data may be newer than the data of the cluster that answers.
+// isAhead reports whether this host's etcd data may be newer than the data of the running cluster, s.Cluster.
 //
-// The local data can be newer even if its revision is lower. Suppose that the answering cluster has the same ID as the
-// local data, but has only one member. That member may have started a new history on an empty disk, and may since have
-// passed the local revision.
+// A higher local revision is one sign of that. The other sign is that the running cluster has the local data's cluster ID but
+// only one member, while the local data lists several. That single member may have started over on an empty disk. Its
+// revision then proves nothing, because new writes may have pushed it past the local revision.
 func (s Seen) isAhead() bool {
 	listed := s.Cluster.Listed()
 	newest := int64(0)

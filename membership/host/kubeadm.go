@@ -63,7 +63,8 @@ func localEtcd(root *yaml.Node) *yaml.Node {
 	return valueIn(valueIn(root, "etcd", yaml.MappingNode), "local", yaml.MappingNode)
 }
 
-// etcdArguments returns the extra arguments of etcd: a map, or a list of names and values.
+// etcdArguments returns the node etcd.local.extraArgs of a ClusterConfiguration. The node is either a map or a list of
+// name-value pairs.
 func etcdArguments(root *yaml.Node) *yaml.Node { return extraArguments(root, localEtcd(root)) }
 
 func extraArguments(root, program *yaml.Node) *yaml.Node {

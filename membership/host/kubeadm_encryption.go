@@ -57,8 +57,8 @@ func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
 	return all
 }
 
-// EncryptionHere returns the newest encryption settings whose file exists on this host, or nil. kube-apiserver does not
-// start without the file.
+// EncryptionHere returns the newest entry of c.Encryption whose encryption configuration file exists on this host, or nil.
+// Other entries are of no use, because kube-apiserver does not start if its encryption configuration file is missing.
 func (c *KubeadmCluster) EncryptionHere() *KubeadmEncryption {
 	for _, e := range c.Encryption {
 		if HasContent(e.File) {
@@ -68,8 +68,8 @@ func (c *KubeadmCluster) EncryptionHere() *KubeadmEncryption {
 	return nil
 }
 
-// setEncryption adds the flags and volumes for encryption at rest to a ClusterConfiguration. It does nothing if the
-// configuration or a kubeadm patch already sets the flag.
+// setEncryption adds kube-apiserver's flags and volumes for encryption at rest to a ClusterConfiguration. It does nothing if
+// the ClusterConfiguration or a kubeadm patch already sets --encryption-provider-config.
 func (c *KubeadmCluster) setEncryption(root *yaml.Node, patches string) error {
 	e := c.EncryptionHere()
 	if e == nil || isPatched(patches, encryptionFlag) {
@@ -109,7 +109,7 @@ var kmsSocket = regexp.MustCompile(`unix://(/[^\s"',}]+)`)
 // neededMounts returns the mount paths of the volumes that hold the encryption configuration and its KMS sockets.
 func (e *KubeadmEncryption) neededMounts() []string {
 	needed := []string{path.Clean(e.inPod)}
-	// Ignore a read error. Only root can read the file, and kubeadm cannot run without root either.
+	// A read error is harmless. It occurs if the user is not root, and such a user cannot run kubeadm with the result anyway.
 	content, _ := textfile.Read(e.File)
 	for _, found := range kmsSocket.FindAllSubmatch(content, -1) {
 		needed = append(needed, string(found[1]))
@@ -122,7 +122,8 @@ func (e *KubeadmEncryption) neededMounts() []string {
 
 // isPatched reports whether any kube-apiserver patch in dir contains text.
 func isPatched(dir, text string) bool {
-	entries, _ := os.ReadDir(dir) // most hosts have no patches, and kubeadm reports unreadable files
+	// Ignore the error. Most hosts have no patch directory, and if a patch is unreadable, kubeadm itself will report that.
+	entries, _ := os.ReadDir(dir)
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		content, _ := textfile.Read(path.Join(dir, e.Name()))
 		return strings.HasPrefix(e.Name(), "kube-apiserver") && strings.Contains(string(content), text)

@@ -48,7 +48,8 @@ func (n KubeadmNode) setExternal(external *yaml.Node) error {
 		return err
 	}
 
-	// Drop httpEndpoints, which still name the old hosts. kubeadm defaults them to the endpoints.
+	// Drop the httpEndpoints key, because it still names the old etcd hosts. Without this key, kubeadm uses the value of the
+	// endpoints key instead.
 	if i := keyIn(external, "httpEndpoints"); i >= 0 {
 		external.Content = slices.Delete(external.Content, i, i+2)
 	}

@@ -31,9 +31,9 @@ const schedulerKubeconfig = "/etc/kubernetes/scheduler.conf"
 
 // ThisNode returns this host's settings as a control-plane node.
 //
-// The address and port come from the host's kube-apiserver. A new host has no kube-apiserver yet, so ThisNode looks them
-// up in the parameter old, which lists the endpoints of the cluster's kube-apiservers. If peerURLs is not empty, the first
-// peer URL determines the address instead.
+// The node's address and port are normally those of the kube-apiserver on this host. A new host has no kube-apiserver yet.
+// For such a host, ThisNode takes them from the parameter old, which lists the endpoints of the cluster's kube-apiservers. In
+// either case, if peerURLs is not empty, the node's address is the local address that peerURLs[0] points to.
 func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (KubeadmNode, error) {
 	name, err := NodeName()
 	if err != nil {

@@ -17,22 +17,25 @@ import (
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
-// KubeadmNode has the settings of a control-plane node, which kubeadm does not store in the cluster.
+// KubeadmNode holds the settings that are specific to one control-plane node. kubeadm does not store them in the cluster.
 type KubeadmNode struct {
-	Name     string
-	Address  netip.Addr // if zero, kubeadm uses the address of the default route
-	Port     uint16     // kube-apiserver's port, or 0 for kubeadm's default
-	Patches  string     // directory of kubeadm patches, or ""
-	Socket   string     // path of the container runtime's socket; kubeadm detects it if ""
-	Member   string     // name of the node's etcd member; defaults to Name
-	PeerURLs []string   // the member's peer URLs, if not kubeadm's default; requires Address
+	Name    string
+	Address netip.Addr // if zero, kubeadm uses the address of the default route
+	Port    uint16     // kube-apiserver's port, or 0 for kubeadm's default
+	Patches string     // directory of kubeadm patches, or ""
+	Socket  string     // path of the container runtime's socket; kubeadm detects it if ""
+	Member  string     // name of the node's etcd member; defaults to Name
+
+	// PeerURLs are the peer URLs of the node's etcd member. They may be left empty if the member uses kubeadm's default URL.
+	// If PeerURLs is set, Address must be set too.
+	PeerURLs []string
 
 	// External has the endpoints and the client certificate for an external etcd. If nil, the cluster's settings are used.
 	External *ExternalEtcd
 }
 
-// overwritingPhases are the phases of "kubeadm init" that would overwrite objects in the cluster. The phase
-// show-join-command overwrites nothing. It is listed because it cannot run without the other phases.
+// overwritingPhases lists the phases that "kubeadm init" must skip, because they would overwrite objects in the cluster. The
+// exception is show-join-command: it overwrites nothing, but must be skipped too because it depends on the other phases.
 var overwritingPhases = []string{"upload-config", "bootstrap-token", "addon", "show-join-command"}
 
 // kubeadmPeerPort is the port on which kubeadm lets etcd listen for its peers.
@@ -137,8 +140,9 @@ func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map
 	return all
 }
 
-// setMember sets etcd's name and peer URLs in a ClusterConfiguration. It sets an argument only if kubeadm would derive
-// a different value from the node, or if the configuration still has an old host's value.
+// setMember writes the name and peer URLs of the node's etcd member into a ClusterConfiguration, as extra arguments for etcd.
+// It writes an argument in only two cases: kubeadm's default for this node would be wrong, or the configuration already has
+// the argument, which may hold the value of an old host.
 func (n KubeadmNode) setMember(root *yaml.Node) error {
 	if len(n.PeerURLs) == 0 {
 		return nil

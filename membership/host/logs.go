@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// tailSize and tailLines are how much of a log is read: enough to get past the stacks that a Go program prints when it panics.
+	// tailSize and tailLines limit how many bytes and lines are read from the end of a log. The limits are large so that the
+	// message of a Go panic is still included, although long stack traces follow it.
 	tailSize  = 256 << 10
 	tailLines = 500
 
@@ -57,7 +58,8 @@ func journal(ctx context.Context, unit string, lines int) []string {
 	return lastLines(readJournal(ctx, unit, "cat", lines), lines)
 }
 
-// journalUntilExit is like journal, but omits an automatic restart of the unit that is still running.
+// journalUntilExit is like journal, but ends at the unit's last exit. If systemd has since restarted the unit, the output of
+// the new process is omitted.
 func journalUntilExit(ctx context.Context, unit string, lines int) []string {
 	return lastLines(messagesUntilExit(readJournal(ctx, unit, "json", lines)), lines)
 }
@@ -80,8 +82,8 @@ const (
 )
 
 // messagesUntilExit extracts the messages from a unit's JSON-encoded systemd journal entries. If systemd has restarted the
-// unit after its last exit, the messages from that restart onward are omitted. The cut is at the restart and not at the
-// exit, because the journal may record a process's last output after the exit.
+// unit after its last exit, the messages from that restart onward are omitted. Messages between the exit and the restart are
+// kept, because the journal may record a process's last output after it has recorded the exit.
 func messagesUntilExit(entries string) string {
 	var messages []string
 	restart := -1

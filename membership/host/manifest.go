@@ -35,9 +35,11 @@ func readManifest(path string) (manifest, error) {
 	return manifest{namespace: pod.Namespace, name: pod.Name, container: c.Name, image: c.Image, args: c.Args}, err
 }
 
-// isPod reports whether the static pod with this namespace and name was created from this manifest. kubelet names a pod
-// NAME-NODE, after the manifest's pod name and the node. Matching the prefix "NAME-" is not enough, because the pod
-// "etcd-events-cp1" also begins with "etcd-". So a longer match in otherManifests wins.
+// isPod reports whether the static pod with the given namespace and name was created from manifest m.
+//
+// kubelet names a static pod NAME-NODE, where NAME comes from the manifest. The prefix "NAME-" alone is ambiguous: the pod
+// "etcd-events-cp1" matches both "etcd" and "etcd-events". So isPod returns false if a longer NAME matches too. The parameter
+// otherManifests lists the NAME of every other manifest.
 func (m manifest) isPod(namespace, name string, otherManifests []string) bool {
 	isLonger := func(other string) bool { return len(other) > len(m.name) && strings.HasPrefix(name, other+"-") }
 	return namespace == m.namespace && strings.HasPrefix(name, m.name+"-") && !slices.ContainsFunc(otherManifests, isLonger)

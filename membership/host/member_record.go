@@ -16,8 +16,8 @@ import (
 // This matters because a recovery gives the cluster's keys to the hosts that the record lists.
 const MemberRecordFile = "/var/lib/etcdha-members.json"
 
-// A MemberRecord lists the members of a cluster after the last change that etcdha has made. A recovery needs the record
-// when it restores a backup from before that change.
+// A MemberRecord lists the members that a cluster had after etcdha last changed its membership. A recovery needs this record
+// when it restores a backup that is older than that change, because the backup's member list is out of date.
 type MemberRecord struct {
 	Cluster  uint64          `json:"cluster"`
 	Revision int64           `json:"revision"`
@@ -79,7 +79,8 @@ func ReadMemberRecord(file string) *MemberRecord {
 	return r
 }
 
-// WriteMemberRecord replaces the record in a file atomically. It keeps the removed members of the earlier record.
+// WriteMemberRecord atomically replaces the contents of file with r. If the file already holds a record, the entries of that
+// record's Removed list are carried over.
 func WriteMemberRecord(file string, r MemberRecord) error {
 	if earlier := ReadMemberRecord(file); earlier != nil {
 		r.addRemoved(earlier.Removed...)

@@ -81,7 +81,7 @@ func readEtcdProcess(pid int) (*etcdProcess, error) {
 // canMoveToUnit reports whether a new systemd unit could run the process. It returns false for a process that already
 // is a service, or that runs in a container.
 func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
-	ourRoot, _ := os.Stat("/") // SameFile returns false for nil
+	ourRoot, _ := os.Stat("/") // if a Stat fails, its result is nil, and os.SameFile below returns false
 	itsRoot, _ := os.Stat(fmt.Sprintf("/proc/%d/root", p.PID))
 	isPlainEtcd := os.SameFile(ourRoot, itsRoot) && path.Base(p.program) == "etcd"
 
@@ -99,18 +99,20 @@ func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
 }
 
 var (
-	// bootstrapSetting matches the flags and environment variables that a member no longer needs once it has data. Every
-	// etcd flag that can hold a secret is among them. So is --force-new-cluster, which would remove the other members if
-	// it were kept.
+	// bootstrapSetting matches the flags and environment variables that are left out of the generated systemd unit. A member
+	// no longer needs them once it has data. The pattern covers every etcd flag that can hold a secret. It also covers
+	// --force-new-cluster, which would remove the other members from the cluster when the unit starts.
 	bootstrapSetting = regexp.MustCompile(`(?i)^(ETCD_)?(discovery($|.[^s])|initial.cluster.token|force.new.cluster)`)
 
 	// etcdVariable matches the names of the variables that configure etcd or its runtime.
 	etcdVariable = regexp.MustCompile(`^(ETCD_\w+|GO(MAXPROCS|GC|MEMLIMIT|DEBUG))$`)
 )
 
-// writeUnitScript returns shell commands that write a unit for the process. They still work if they are indented.
+// writeUnitScript returns shell commands that create a systemd unit for the process. The commands still work if their lines
+// are indented.
 //
-// A variable can hold a secret, so the commands copy the values from the process into a file that only root can read.
+// The process's environment variables can hold secrets, so their values do not appear in the commands. Instead, the commands
+// copy the values from /proc into environmentFile, which only root can read.
 func (p *etcdProcess) writeUnitScript(unitFile, environmentFile string) string {
 	var script strings.Builder
 	unit := []string{"[Unit]", "Description=etcd", "Wants=network-online.target", "After=network-online.target", "[Service]"}

@@ -17,7 +17,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// ErrObstacle means that a problem of the host keeps etcd from running. Restoring other data would not help.
+// ErrObstacle means that etcd cannot run because of a problem on the host, such as a full disk or a port in use. etcd's data
+// is not the cause, so restoring a backup would not help.
 var ErrObstacle = errors.New("a problem on this host prevents etcd from running")
 
 // podSpace is the disk space, in bytes, that a new container needs for its small files and its log.
@@ -43,7 +44,7 @@ func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 // freeBytesFor returns how many bytes a user can write to a disk. Root can also use the reserved blocks. A static pod,
 // whose user is "", counts as root.
 func freeBytesFor(user string, disk *unix.Statfs_t) uint64 {
-	const kept = 4096 // blocks that ext4 reports as free, and keeps for itself
+	const kept = 4096 // number of blocks that ext4 reports as free but reserves for its own use
 	blocks := disk.Bavail
 	if isRoot(user) && disk.Bfree > kept {
 		blocks = max(blocks, disk.Bfree-kept)
@@ -54,7 +55,7 @@ func freeBytesFor(user string, disk *unix.Statfs_t) uint64 {
 func checkFreeSpace(dir, user string, need uint64) error {
 	var disk unix.Statfs_t
 	if unix.Statfs(dir, &disk) != nil {
-		return nil // CheckDisk reports a missing disk
+		return nil // this is not an error here, because CheckDisk is responsible for reporting a missing disk
 	}
 
 	// A file system without a limit reports a total of 0 blocks or inodes.
@@ -103,8 +104,8 @@ func checkAddress(address string) error {
 	return CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")})
 }
 
-// CheckAddresses returns an error if the host has lost an address at which its etcd listens for peers. It does not bind
-// etcd's own ports.
+// CheckAddresses returns an error if an IP address in etcd's --listen-peer-urls is no longer available on this host. It tests
+// each address by listening on a random port, so it never occupies etcd's own ports.
 func CheckAddresses(setup *etcdflags.Setup) error {
 	for _, address := range etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-peer-urls")...) {
 		if err := checkAddress(address); err != nil {
@@ -149,7 +150,8 @@ func withCause(ctx context.Context, err error, p *Program) error {
 	return err
 }
 
-// Explain adds the cause and the last log lines to err, which reports that a started etcd does not serve.
+// Explain adds details to err, an error which says that etcd was started but is not serving. The details are the last lines
+// of etcd's log and, if one is found, the problem on the host that caused the failure.
 func (s *Service) Explain(ctx context.Context, err error) error {
 	p := s.program()
 	return withCause(ctx, withLog(ctx, err, p), p)

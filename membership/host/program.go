@@ -18,34 +18,37 @@ type Program struct {
 
 	manager  manager       // nil if neither kubelet nor systemd starts the program
 	grace    time.Duration // time between SIGTERM and SIGKILL
-	optional bool          // the program may be missing from a host
+	optional bool          // true if it is not an error for a host to lack the program
 	foreign  bool          // not part of the control plane, so its failure does not fail a restart
 
-	// setup is how the host runs an etcd. It is nil for other programs.
+	// setup describes how the host runs this program, if the program is an etcd. For any other program, setup is nil.
 	setup *etcdflags.Setup
 
-	// client returns the static pod on this host that hangs while this program is down, if any. The field may be nil.
+	// client is set only if this Program is an etcd in a static pod. It returns the local kube-apiserver pod that uses only
+	// this etcd, or nil if the host has no such pod. That kube-apiserver hangs while the etcd is down.
 	client func() *Program
 
-	// evidence checks whether the program runs, without asking its manager. It returns a description of the evidence,
-	// or "". The field is nil if no such check exists.
+	// evidence looks for a sign that the program is running, such as a db that is in use. It does not ask kubelet or systemd.
+	// It returns a description of the sign, or "" if it finds none. The field is nil if the program has no such check.
 	evidence func() string
 
-	// isConclusive means that the result of the evidence function overrides what kubelet or systemd reports. If
-	// isConclusive is false, the evidence function may have found an unrelated Pod. Its result then counts only while the
-	// program's manager does not answer.
+	// isConclusive is true if a sign found by the evidence function proves that the program is running, whatever kubelet or
+	// systemd reports. It is false if the sign could come from an unrelated Pod. Such a weak sign is used only when the
+	// program's state cannot be read from the container runtime or systemd.
 	isConclusive bool
 
 	// answers reports whether the program answers a client. It may be nil.
 	answers func(context.Context) bool
 
-	// obstacle returns why the host cannot run the program, if it finds a cause. It may be nil.
+	// obstacle looks for a problem on the host, such as a full disk, that keeps the program from running. It returns the
+	// problem as an error, or nil if it finds none. The field may be nil.
 	obstacle func(context.Context) error
 }
 
 // A manager controls one program through kubelet or systemd.
 type manager interface {
-	// check returns an error if the program has a second manifest. If starts is true, it also rejects an invalid manifest.
+	// check returns an error if two static pod manifests define the program. The caller sets starts if it is about to start
+	// the program. In that case, check also returns an error if the program's manifest is invalid.
 	check(starts bool) error
 
 	// disable keeps the program from starting again, and enable undoes that. Both report whether kubelet must reread
@@ -53,12 +56,13 @@ type manager interface {
 	disable(ctx context.Context, c *Control) (reread bool, err error)
 	enable(ctx context.Context, c *Control) (reread bool, err error)
 
-	// end stops the running processes, and kills them after the grace period.
+	// end asks the program's processes to stop. It kills any process that is still running after the grace period.
 	end(ctx context.Context, c *Control, grace time.Duration) error
 
 	state(ctx context.Context) (state, error)
 
-	// log returns the last lines of the program's log. If untilExit is true, it omits a run that has not exited yet.
+	// log returns the last lines of the program's log. If untilExit is true, log omits the output of a process that is still
+	// running, so that the lines end with the program's last exit.
 	log(ctx context.Context, lines int, untilExit bool) []string
 }
 
@@ -70,8 +74,11 @@ type state struct {
 	run    string    // ID of the running process or container, or ""
 	since  time.Time // when the running process started, or zero if unknown
 	stale  bool      // the running process was started from an outdated manifest
-	exit   string    // changes each time the program exits; "" if no exit is known
-	gaveUp bool      // the program has exited, and is not restarted immediately
+
+	// exit is an opaque value that changes each time the program exits. It is "" if no exit is known.
+	exit string
+
+	gaveUp bool // the program has exited, and is not restarted immediately
 }
 
 const (
@@ -85,14 +92,14 @@ const (
 	apiServerGrace = 2 * time.Second
 )
 
-// Etcd returns the etcd of this host. It returns a Program even if the host has neither a manifest nor a unit, because
-// the container of a deleted manifest may still run.
+// Etcd returns the Program for this host's etcd. It does so even if etcd has neither a static pod manifest nor a systemd
+// unit, because a container can keep running after its manifest was deleted.
 func Etcd() *Program { return ProgramOf(etcdflags.OfHost("/")) }
 
 // Events returns the second etcd of this host, in which kube-apiserver keeps events.
 func Events() *Program { return ProgramOf(etcdflags.OfEvents("/")) }
 
-// ProgramOf returns the etcd of a setup.
+// ProgramOf returns the Program for the etcd that setup describes.
 func ProgramOf(setup *etcdflags.Setup) *Program {
 	dir := setup.DataDir()
 	if setup.Path == "" && setup.Name != etcdflags.Events { // an etcd started by hand may use the default directory
@@ -174,7 +181,8 @@ func (p *Program) Runs(ctx context.Context) bool {
 	return s.active || unknown != nil && p.hasEvidence()
 }
 
-// HasProcess reports whether the program runs now. Unlike [Program.Runs], it is false between two starts.
+// HasProcess reports whether the program has a running process right now. While the program is waiting to be restarted,
+// HasProcess returns false, whereas [Program.Runs] returns true.
 func (p *Program) HasProcess(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
 	return s.run != "" || unknown != nil && p.hasEvidence()
@@ -192,7 +200,8 @@ func (p *Program) timeToSettle(s state) time.Duration {
 	return settleTime
 }
 
-// isServing reports whether the program has opened its data and answers. etcd does so only after its cluster has accepted it.
+// isServing reports whether the program has opened its data and answers clients. An etcd reaches this state only after the
+// other members have accepted it into the cluster.
 func (p *Program) isServing(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()

@@ -24,10 +24,20 @@ var ErrStartsLater = errors.New("systemd will start etcd after this command exit
 // Service controls this host's etcd while it joins a cluster.
 type Service struct {
 	Control
-	Setup           *etcdflags.Setup // its Path is "" if the host has no manifest or unit yet
-	IsUnit          bool             // another tool runs etcd, using the file that etcdha's --out flag writes
-	IsForeign       bool             // another tool runs etcd, from the file that --out writes
-	Guards          bool             // always make a new member refuse to start without data; see [Guarded]
+
+	// Setup describes how the host runs etcd. Setup.Path is "" if etcd has no manifest or unit yet.
+	Setup *etcdflags.Setup
+
+	IsUnit bool // etcd runs as a systemd unit
+
+	// IsForeign is true if etcdha does not start etcd itself. etcdha only writes etcd's settings to the file named by the
+	// --out flag, and another tool starts etcd from that file.
+	IsForeign bool
+
+	// Guards is true if a new member must be configured, once it has joined, to refuse to start without data; see [Guarded].
+	// If Guards is false, that is done only for an etcd that had this configuration before the join.
+	Guards bool
+
 	DataDir, WALDir string
 }
 
@@ -38,7 +48,7 @@ func (s *Service) Files() datadir.Files {
 	return files
 }
 
-// reread reloads the setup, because the manifest may have been moved or created.
+// reread reloads s.Setup from disk, because etcd's manifest may have been moved or created since the last read.
 func (s *Service) reread() {
 	if !s.IsForeign {
 		s.Setup = s.Setup.Reread()
@@ -54,10 +64,11 @@ func (s *Service) program() *Program {
 	return p
 }
 
-// Stop ends etcd, and makes sure that nothing starts it before it may join the cluster.
+// Stop stops etcd and disables its automatic start, so that etcd cannot come up before the cluster is ready for it to join.
 func (s *Service) Stop(ctx context.Context) error {
 	p := s.program()
-	if s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) { // stopping the unit would end this process
+	// If etcdha is running as the unit's ExecStartPre= command, do not stop the unit, because that would kill etcdha.
+	if s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		p.manager = nil
 	}
 	return s.Control.Stop(ctx, p)
@@ -132,12 +143,13 @@ func isGuarded(s *etcdflags.Setup) bool {
 	return etcdflags.IsGuarded(append([]string{"--name=" + DefaultName}, s.Flags...), cmp.Or(name, DefaultName))
 }
 
-// NeedsGuard reports whether this host has an etcd that is not guarded, and that etcdha may change.
+// NeedsGuard reports whether this host's etcd still needs the edit from [Guarded], which makes etcd refuse to start without
+// data. It returns false if the host has no etcd manifest or unit that etcdha may edit.
 func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil && !isGuarded(s) }
 
-// guardMarker returns the path of a marker file. The file is a reminder to guard etcd after it has joined, that is, to
-// make it refuse to start without data; see [Guarded]. etcd cannot be guarded during the join, because a guarded etcd's
-// flags omit the other members, and a joining etcd needs them.
+// guardMarker returns the path of a marker file. The file records that an edit is still due: once etcd has joined the
+// cluster, it must be configured to refuse to start without data; see [Guarded]. The edit has to wait because it removes the
+// other members from --initial-cluster, and etcd needs them there in order to join.
 func (s *Service) guardMarker() string {
 	if s.IsUnit {
 		return "/etc/systemd/system/." + s.Setup.Name + "-was-guarded"
@@ -145,9 +157,9 @@ func (s *Service) guardMarker() string {
 	return staticpod.AsideDir + "/." + s.Setup.Name + "-was-guarded"
 }
 
-// GuardAgain configures a joining etcd to refuse to start without data again; see [Guarded]. That setting is off during
-// the join. GuardAgain first waits until etcd's db lists the members. The new setting restarts a static pod, so call
-// GuardAgain while the member is still a learner.
+// GuardAgain restores the setting that makes etcd refuse to start without data; see [Guarded]. The setting is turned off
+// while etcd joins a cluster. GuardAgain waits until etcd has received the member list, and then edits etcd's manifest or
+// unit. Editing a manifest restarts etcd, so call GuardAgain while the member is still a learner.
 func (s *Service) GuardAgain(ctx context.Context) error {
 	if isDue := !s.IsForeign && HasContent(s.guardMarker()); !isDue || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return nil
@@ -180,16 +192,19 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 		return err
 	}
 
-	// Start replaces the container of the old manifest, or makes systemd reload the unit.
+	// Start applies the edit. For a static pod, it replaces the container that was started from the old manifest. For a unit,
+	// it makes systemd reload the unit file.
 	if err := s.Start(ctx); err != nil {
 		return err
 	}
 	return os.Remove(s.guardMarker())
 }
 
-// ownMember looks up this host's member in the member list of the local db. It returns nil until the member has a name
-// there. The name shows that etcd has applied the membership changes, because etcd publishes its name only afterward. etcd
-// 3.5 may never write the name to the db, so for that version ownMember takes the name from etcd's flags.
+// ownMember returns the entry for this host's member from the member list in the local db. It returns nil while that entry
+// has no name. A joining etcd publishes its name only after it has applied the membership changes, so a name shows that the
+// list is up to date.
+//
+// etcd 3.5 may never write the name to the db. For that version, ownMember takes the name from etcd's flags.
 func (s *Service) ownMember(ctx context.Context) *dbfile.Member {
 	owner, err := s.Files().Owner()
 	if err != nil {

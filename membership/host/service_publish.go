@@ -11,7 +11,8 @@ import (
 // restartTime estimates how long kubelet and a small etcd take to restart and reconnect to the other members.
 const restartTime = 6 * time.Second
 
-// publishTimeout returns how long etcd waits before it publishes its name again. See ServerConfig.ReqTimeout in etcd's source.
+// publishTimeout returns the timeout of the raft request with which a starting etcd announces its name to the cluster. After
+// this timeout, etcd sends the request again. See ServerConfig.ReqTimeout in etcd's source.
 func publishTimeout(setup *etcdflags.Setup) time.Duration {
 	return 5*time.Second + 2*etcdflags.ElectionTimeout(setup.Value("election-timeout"))
 }
@@ -28,13 +29,15 @@ func (s *Service) startLearner(ctx context.Context) error {
 	_, isPod := p.manager.(*staticPod)
 	window := publishTimeout(s.Setup) - restartTime
 	mayRestart := isPod && p.answers != nil && window > settleTime
-	if !mayRestart || stackedAPIServer() != nil { // a stacked apiserver would have to restart too
+	// Do not restart etcd if the local kube-apiserver uses only this etcd, because it would have to restart too.
+	if !mayRestart || stackedAPIServer() != nil {
 		return s.Start(ctx)
 	}
 
 	hasData := func(ctx context.Context) bool { return s.ownMember(ctx) != nil }
 	first := *p
-	// Count this first start as complete once etcd has received its data, even if etcd does not answer clients yet.
+	// Make the Start call below return as soon as etcd has received its data. Normally, Start waits until etcd answers
+	// clients.
 	first.answers = hasData
 	if err := s.Control.Start(ctx, &first); err != nil {
 		return err
@@ -48,9 +51,9 @@ func (s *Service) startLearner(ctx context.Context) error {
 	return s.killAndStart(ctx, p)
 }
 
-// hangsWithData reports whether etcd has received its data but lets a test request time out. It keeps testing only until
-// the etcd process has run for the duration window. A test request that etcd refuses does not count as a hang, because a
-// healthy learner on etcd 3.5 also refuses the request.
+// hangsWithData reports whether etcd has received its data but still lets a test request time out. The parameter window
+// limits the testing: once the etcd process is older than window, hangsWithData returns false. A request that etcd rejects at
+// once does not count as a hang, because a healthy learner on etcd 3.5 rejects it too.
 func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Duration, hasData func(context.Context) bool) bool {
 	started, _ := p.manager.state(ctx) // after an error, started.since is zero, so the loop does not run
 	for c.Now().Sub(started.since).Abs() < window {

@@ -25,8 +25,8 @@ const (
 	DefaultPeerURL = "http://localhost:2380"
 )
 
-// CheckDir refuses a relative path, or a path with variables that only systemd or kubelet can expand. etcdha would
-// mistake such a directory for empty.
+// CheckDir returns an error if dir is a relative path, or contains variables that only systemd or kubelet can expand. etcdha
+// would look for such a directory in the wrong place, and conclude that it is empty.
 func CheckDir(flag, dir string) error {
 	if dir == "" || filepath.IsAbs(dir) && !strings.ContainsAny(dir, "$%") {
 		return nil
@@ -55,11 +55,11 @@ func OtherClientURLs(flags []string) (urls []string) {
 // ImageVersion returns the version of etcd in the tag of an image, or "".
 func ImageVersion(image string) string { return etcdversion.OfImage(image) }
 
-// Directories returns the data directory of an etcd that etcdha may change, and its WAL directory if one is configured.
-// A host without etcd gets the default data directory.
+// Directories returns the data directory and the WAL directory of an etcd, for a command that may change that etcd. wal is ""
+// if no separate WAL directory is configured. If the host has no etcd, data is the default data directory.
 //
-// If a directory is unknown, the error is a [fail.ErrUsage]. If [CheckDisk] fails, both the directories and the error
-// are returned.
+// If either directory cannot be determined, the error is a [fail.ErrUsage]. If [CheckDisk] fails for a directory, Directories
+// returns that error, and still returns the paths.
 func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
 	wal, known := setup.WALDir()
 	switch {
@@ -112,8 +112,9 @@ func CheckDisk(dir string) error {
 	return mountpoint.Check(member)
 }
 
-// SetupFor returns the setup of the local etcd that belongs to the cluster at endpoints, for a command that changes it.
-// If the host runs several instances, the ports select one. Without endpoints, SetupFor returns the main etcd.
+// SetupFor finds the etcd on this host that belongs to the cluster at endpoints, and returns its setup. It is meant for
+// commands that modify that etcd. If the host runs several etcd instances, SetupFor picks the one that listens on a port of
+// the endpoints. If endpoints is empty, it returns the host's main etcd, as defined by [etcdflags.OfHost].
 func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
 	main := etcdflags.OfHost("/")
 	all := etcdflags.All("/")

@@ -19,16 +19,20 @@ import (
 
 // staticPod is the [manager] of a program that kubelet runs.
 type staticPod struct {
-	name           string
-	inPlace, aside string // paths of the manifest while the pod is enabled, and while it is stopped
+	name string
+
+	// inPlace is the manifest's path in kubelet's directory. aside is the path to which the manifest is moved to stop the
+	// pod.
+	inPlace, aside string
 }
 
 func newStaticPod(name string) *staticPod {
 	return &staticPod{name: name, inPlace: staticpod.InPlace(name), aside: staticpod.Aside(name)}
 }
 
-// check refuses a second manifest for the pod, such as etcd.yaml.bak, because kubelet reads every file and might use
-// the wrong one. If starts is true, the pod's own manifest must also be valid.
+// check returns an error if a second file, such as etcd.yaml.bak, defines the same pod. kubelet reads every file in its
+// manifest directory, and might use the wrong one. The caller sets starts if it is about to start the pod. In that case,
+// check also returns an error if the pod's own manifest is invalid.
 func (p *staticPod) check(starts bool) error {
 	if err := CheckManifests(p.name); err != nil && starts {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "as root, correct the file, and repeat the command")
@@ -48,8 +52,11 @@ func (p *staticPod) check(starts bool) error {
 
 func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !HasContent(p.inPlace) {
-		s, _ := p.state(ctx) // Stop reports an unreachable container runtime
-		return s.active, nil // an earlier call may have been killed after moving the manifest
+		// The error can be ignored here, because Control.Stop itself reports an unreachable container runtime.
+		s, _ := p.state(ctx)
+		// The manifest is gone, but the pod may still be active if an earlier etcdha process was killed right after it moved
+		// the manifest. In that case, kubelet must still reread its manifests.
+		return s.active, nil
 	}
 
 	// An earlier stop may have left a manifest at p.aside, which the move below would overwrite. Preserve that manifest
@@ -114,7 +121,9 @@ func (p *staticPod) state(ctx context.Context) (state, error) {
 				s.run = c.ID
 				s.since = d.Started
 				s.stale = s.stale || m.differs(d.Args)
-			case c.Exited && !d.Started.IsZero(): // ignore a start that a restart of kubelet interrupted
+			// Count an exit only if the container has actually started. A restart of kubelet can interrupt a container's
+			// start, and that container then appears as exited without a start time.
+			case c.Exited && !d.Started.IsZero():
 				s.exit = c.ID
 			}
 		}
@@ -137,7 +146,7 @@ func (p *staticPod) pull(ctx context.Context) error {
 // log returns the last lines of the newest container's log. If the pod should be running but is not, kubelet's errors
 // are appended.
 func (p *staticPod) log(ctx context.Context, lines int, untilExit bool) (last []string) {
-	// If the container runtime is down, kubelet's log below gives the reason.
+	// Ignore the error. If the container runtime is down, kubelet's log says so, and that log is appended below.
 	_ = p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error {
 		for _, c := range slices.Backward(m.runs(all)) {
 			if untilExit && !c.Exited {
@@ -171,7 +180,8 @@ func (p *staticPod) log(ctx context.Context, lines int, untilExit bool) (last []
 	return last
 }
 
-// kubeletLines is the number of lines shown from kubelet's log: its fatal error, and the two lines that systemd adds.
+// kubeletLines is how many lines of kubelet's log are shown. When kubelet has crashed, three lines cover its fatal error and
+// the two lines that systemd logs after it.
 const kubeletLines = 3
 
 var errNoRuntime = errors.New("no container runtime socket was found on this host")

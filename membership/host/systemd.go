@@ -26,7 +26,9 @@ func (unit) check(bool) error { return nil }
 
 func (u unit) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !IsEnabled(ctx, string(u)) {
-		return false, syncUnitLinks() // a killed command may have disabled the unit without a sync
+		// The unit is already disabled. Sync anyway: an earlier etcdha process may have disabled the unit, and then been
+		// killed before it synced the change to disk.
+		return false, syncUnitLinks()
 	}
 
 	if err := systemctl(ctx, "disable", string(u)); err != nil {
@@ -81,7 +83,8 @@ func allowSlowStart(unit string) error {
 	return WriteFile(dir+unit+".service.d/zz-etcdha-join.conf", "[Service]\nTimeoutStartSec=infinity\n")
 }
 
-// syncUnitLinks flushes the links that systemctl enable and disable have changed to disk. systemd does not sync them.
+// syncUnitLinks makes the effect of "systemctl enable" and "systemctl disable" durable. Those commands create and remove
+// symbolic links, but systemd does not sync the links to disk.
 func syncUnitLinks() error {
 	for _, pattern := range []string{"*.wants", "*.requires", "."} {
 		dirs, _ := filepath.Glob(filepath.Join("/etc/systemd/system", pattern)) // the pattern is valid
@@ -136,7 +139,8 @@ func (u unit) state(ctx context.Context) (state, error) {
 		s.run = p["MainPID"]
 	}
 	s.gaveUp = (p["ActiveState"] == "failed" || p["SubState"] == "auto-restart") && p["Job"] == ""
-	s.exit = p["NRestarts"] // the counter reveals an exit between two polls
+	// Use systemd's restart counter. It changes even if the program exits and restarts between two calls of this method.
+	s.exit = p["NRestarts"]
 	return s, nil
 }
 
@@ -147,7 +151,7 @@ func (u unit) log(ctx context.Context, lines int, untilExit bool) []string {
 	return journal(ctx, string(u), lines)
 }
 
-// IsStopped reports whether systemd neither runs a unit nor starts it again before the next boot.
+// IsStopped reports whether a unit is stopped or stopping, and systemd will not restart it by itself before the next boot.
 func IsStopped(ctx context.Context, unit string) bool {
 	return slices.Contains([]string{"inactive", "failed", "deactivating"}, properties(ctx, unit)["ActiveState"])
 }

@@ -22,15 +22,21 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A Change is the record of a membership change, stored in etcd under [membership.RolloutKey]. Any etcd client can write
-// that key, so the record holds no command text that etcdha might suggest to the user. The type parameters A and D
-// describe the added and the departing members. Each is [Place], or a type that embeds Place.
+// A Change is the record of a membership change, stored in etcd under [membership.RolloutKey].
+//
+// Any etcd client can write that key, so the record cannot be trusted. It therefore holds no ready-made commands: etcdha
+// builds the commands that it suggests to the user from the record's fields.
+//
+// The type parameter A describes an added member, and D describes a departing member. Each is [Place], or a type that embeds
+// Place.
 type Change[A, D any] struct {
-	// ClusterID identifies the cluster that is being changed. A restore can carry the record into another cluster, and
-	// the ID reveals that.
+	// ClusterID identifies the cluster that is being changed. If a backup that contains this record is restored as a new
+	// cluster, the mismatching ID shows that the record does not apply there.
 	ClusterID uint64    `json:"clusterID,string"`
 	Since     time.Time `json:"since,omitzero"`
-	IsTarget  bool      `json:"target,omitempty"` // the change makes the members match a file that lists the desired members
+
+	// IsTarget is true if the change was started by "apply --target FILE", where FILE lists the desired members.
+	IsTarget bool `json:"target,omitempty"`
 
 	// Unconfirmed and SkipsApiservers record the flags --unconfirmed and --apiservers=none.
 	Unconfirmed     []string `json:"unconfirmed,omitempty"`
@@ -39,26 +45,34 @@ type Change[A, D any] struct {
 	Arrivals   []A `json:"arrivals"`
 	Departures []D `json:"departures"`
 
-	// Apiservers holds the addresses of the kube-apiservers. They are saved because etcd does not list an apiserver
-	// that is restarting.
+	// Apiservers holds the addresses of the kube-apiservers. etcdha normally discovers them from keys in etcd, but a
+	// kube-apiserver is missing from those keys while it restarts. The saved addresses fill that gap.
 	Apiservers []string `json:"apiservers"`
 }
 
 // A Place describes a member that is being added or removed, and its host.
 type Place struct {
-	Name        string             `json:"name"`
-	PeerURLs    []string           `json:"peerURLs"`
-	Destination remote.Destination `json:"ssh,omitzero"` // as typed by the user; has no host if --peer-urls was used
-	IsNode      bool               `json:"controlPlane,omitempty"`
-	ID          quorum.ID          `json:"id,omitzero"`    // id of a departing member; 0 if its host was set up but never joined
-	IsGone      bool               `json:"gone,omitempty"` // the user has declared the host lost
-	IsKept      bool               `json:"kept,omitempty"` // an existing member whose removal was canceled
+	Name     string   `json:"name"`
+	PeerURLs []string `json:"peerURLs"`
+
+	// Destination is the ssh destination of the member's host, as the user typed it. Its Host field is empty if the user
+	// identified the member with --peer-urls instead.
+	Destination remote.Destination `json:"ssh,omitzero"`
+
+	IsNode bool      `json:"controlPlane,omitempty"`
+	ID     quorum.ID `json:"id,omitzero"`    // id of a departing member; 0 if its host was set up but never joined
+	IsGone bool      `json:"gone,omitempty"` // the user has declared the host lost
+
+	// IsKept is true for an entry of [Change.Arrivals] that is not a new member. It is an existing member that was going to
+	// be removed, until the user canceled the removal.
+	IsKept bool `json:"kept,omitempty"`
 }
 
 // Address returns the host of the first peer URL.
 func (p Place) Address() string { return append(etcdclient.Hosts(p.PeerURLs...), "")[0] }
 
-// DeleteChange is the command that deletes the change record. It is advised for a record that etcdha did not write.
+// DeleteChange is the command that deletes the [Change] record from etcd. etcdha suggests this command to the user if the
+// record seems to have been written by another program.
 const DeleteChange = "etcdctl del " + membership.RolloutKey
 
 // InCluster returns the unfinished membership change that is recorded in etcd, if any. It reads the connected member's
@@ -92,8 +106,8 @@ func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	return all
 }
 
-// isLiveMark reports whether key is the lock of a running command. It checks the lease, because a key outlives its
-// lease during a CORRUPT alarm.
+// isLiveMark reports whether key is the lock of an etcdha command that is still running. The existence of the key does not
+// prove that: during a CORRUPT alarm, etcd keeps a key even after its lease has expired. So isLiveMark also checks the lease.
 func isLiveMark(ctx context.Context, conn *grpc.ClientConn, key *mvccpb.KeyValue) bool {
 	if string(key.Key) != membership.RunningKey {
 		return false
@@ -126,7 +140,8 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 		return nil
 	}
 
-	// A departure without an id is a host that was set up but never joined. Drop it if the host has since joined by other means.
+	// An entry of Departures with ID 0 stands for a host that was set up for etcd but never joined the cluster. Drop such an
+	// entry if the member list now has a member with the same peer URLs, because the host has then joined after all.
 	c.Departures = slices.DeleteFunc(c.Departures, func(d Place) bool {
 		return d.ID == 0 && slices.ContainsFunc(members, func(m membership.Listed) bool { return slices.Equal(m.PeerURLs, d.PeerURLs) })
 	})
@@ -136,7 +151,8 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 
 	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since, Members: c.involved()}
 	isUnusual := func(p Place) bool { return !p.destination().IsPlain() }
-	// Do not suggest a command if an ssh destination looks unusual, because it could be read as a flag.
+	// If an ssh destination in the record looks unusual, do not build a command from the record. The destination would become
+	// an argument of that command, and could be parsed as a flag.
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isUnusual) {
 		w.Continue = repeatCommand
 		w.GiveUp = "run: " + DeleteChange
@@ -158,8 +174,8 @@ func (p Place) destination() remote.Destination {
 	return p.Destination
 }
 
-// involved returns the members being added or removed, for [Work.Members]. A member that has never started is known
-// only by its id.
+// involved returns the value of [Work.Members]: a comma-separated list of the members being added or removed. A member that
+// has never started has no name in etcd, so the list also includes its id.
 func (c change) involved() string {
 	var labels []string
 	for _, p := range slices.Concat(c.Arrivals, c.Departures) {
@@ -215,9 +231,9 @@ func (c change) addCommand(verb string, added []Place, places ...Place) string {
 
 // giveUpAdvice returns the command that abandons the change, or "" if it is too late.
 //
-// Normally, the result is a remove command for the new members that have not yet replaced old members. If there are no
-// such members, the result is an add command for the members that were to leave but are still in the cluster. That add
-// command cancels their removal, because a new change keeps every member that it does not itself remove.
+// If the change has new members that have not yet replaced old members, the command removes those new members. Otherwise, the
+// command is "member add" for the old members that were to be removed but are still in the cluster. Adding such a member
+// cancels its removal, because the new command supersedes the unfinished change and does not remove the member.
 func (c change) giveUpAdvice() string {
 	remaining := filter(c.Departures, c.isMember)
 	hasRemoved := slices.ContainsFunc(c.Departures, c.wasRemoved)
@@ -245,8 +261,8 @@ func (c change) command(verb string, places ...Place) string {
 	return c.addCommand(verb, nil, places...)
 }
 
-// names returns the command arguments that identify the places. A removed member is identified by id, because its host
-// may already run a new member with the same name.
+// names returns one command-line argument for each of the given members, normally its ssh destination. For a member that was
+// already removed, the argument is the member id, because its host may now run a new member with the same name.
 func (c change) names(places []Place) (names []string) {
 	// Find the ssh user and port that the interrupted command used. The suggested command may need them to log in to hosts
 	// that are not among its arguments.
@@ -271,7 +287,8 @@ func (c change) names(places []Place) (names []string) {
 	return names
 }
 
-// format renders a command as advice. It adds the flags for nodes and lost hosts, and the flags of the original command.
+// format returns the advice "run: COMMAND". It adds the flags that mark members as control-plane nodes or their hosts as
+// lost. It also repeats the flags --unconfirmed and --apiservers=none if the interrupted command had them.
 func (c change) format(command advice.Change, places []Place) string {
 	layout := advice.OfHost(slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }))
 	for _, p := range filter(places, func(p Place) bool { return p.IsGone }) {

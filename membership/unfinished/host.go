@@ -20,23 +20,24 @@ import (
 )
 
 const (
-	// RestartFile is the file that stores a [Restart], and the only copy of the edited files' old contents. It survives a reboot.
+	// RestartFile is the file that stores a [Restart]. A restart can edit files on the host, and RestartFile holds the only
+	// copy of their previous contents. It is therefore in a directory that survives a reboot.
 	RestartFile = "/var/lib/etcdha-restart.json"
 
 	// RosterFile is the file that lists a cluster's members while a recovery is in progress.
 	RosterFile = "/var/lib/etcdha-roster.json"
 
-	// RosterLife is how long [RosterFile] stays valid. After that, the operator may have finished the recovery by hand
-	// and changed the members.
+	// RosterLife is how long [RosterFile] stays valid. An older file is ignored, because the operator may meanwhile have
+	// finished the recovery by hand and changed the cluster's members.
 	RosterLife = 24 * time.Hour
 )
 
-// A Restart is a host's record of a restart in progress. It exists from before the first edit on the host until the
-// whole command has ended.
+// A Restart is the record that a host keeps while an etcdha command is restarting members. The record is written before the
+// command edits any file on the host. It is kept until the whole command has ended.
 type Restart struct {
-	Member datadir.Owner // zero on a host that runs only etcd clients
+	Member datadir.Owner // IDs of the etcd member on this host; zero if the host runs only etcd clients
 	At     time.Time
-	IsOpen bool // the change on this host was neither confirmed nor undone
+	IsOpen bool // true if this host's edit is still pending: it was neither confirmed nor undone
 
 	// Continue and GiveUp have the same format as in [Work]. GiveUp is "" if there is nothing to undo. Records from
 	// earlier etcdha versions have neither field.
@@ -100,8 +101,8 @@ func findRestart(hostname string) []Work {
 
 	forget := "rm " + RestartFile
 	stopped := ""
-	// If the interrupted restart may have left etcd stopped, deleting the record is not enough. Advise restarting the
-	// member instead.
+	// Choose the advice for abandoning the restart. Normally, the user just deletes the record file. But if the interrupted
+	// restart may have left etcd stopped, the user must restart the member instead.
 	if r.IsOpen && r.Member != (datadir.Owner{}) {
 		forget = "etcdha member restart"
 		stopped = etcdflags.OfHost("/").Value("name")

@@ -1,7 +1,8 @@
 // Package unfinished finds work that a command began but did not finish, and suggests commands to continue or abandon it.
 //
-// Each kind of work has its own record. A membership change is recorded in etcd, so that any host can continue it.
-// Restarts, recoveries and rewirings are recorded on the hosts, because etcd may be down. Unreadable records are ignored.
+// Each kind of work has its own record. A membership change is recorded in etcd, so that any host can continue it. Three
+// other kinds are recorded in files on the hosts, because etcd may be down: a restart of members, a recovery of the cluster,
+// and a change to a kube-apiserver's list of etcd servers. Unreadable records are ignored.
 //
 // This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package unfinished
@@ -64,8 +65,8 @@ func (w Work) findingFor(running string) membership.Finding {
 // Findings returns one finding for each job. It drops duplicates, because several hosts can report the same job.
 func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...) }
 
-// FindingsFor is like [Findings], but never advises the user to run the command that is running right now. The parameter
-// running is that command, in the format of [Work.Continue].
+// FindingsFor is like [Findings], but is meant for a command that may itself be continuing the unfinished work. The parameter
+// running is that command, in the format of [Work.Continue]. The findings do not advise the user to run it again.
 func FindingsFor(running string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
 		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue+other.GiveUp == w.Continue+w.GiveUp }) {
