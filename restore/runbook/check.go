@@ -9,8 +9,9 @@ import (
 	"github.com/etcdha/etcdha/restore/rehearsal"
 )
 
-// AddCheck appends stages to a rehearsal that test the runbook. Each stage destroys members of the temporary cluster,
-// and then runs the runbook's commands against that cluster. etcdha is the path of the executable to run.
+// AddCheck extends a rehearsal, which is a test restore into a temporary cluster, so that it also tests the runbook. Each
+// added stage destroys members of the temporary cluster, and then runs the runbook's recovery commands against that cluster.
+// The parameter etcdha is the path of the etcdha executable.
 func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 	for _, d := range []struct {
 		name     string

@@ -60,8 +60,8 @@ func (c *Cluster) memberLost() Disaster {
 
 // rejoin returns the steps that make hosts join the cluster again, whether or not the member list still includes them.
 //
-// On a stacked control plane, the steps stop the kube-apiserver first. kubelet may have started an empty etcd on the
-// host, and a kube-apiserver that used it would report every Pod as deleted.
+// If each kube-apiserver uses the etcd on its own host, the steps stop that kube-apiserver first. The reason is that kubelet
+// may have started etcd with no data. A kube-apiserver that read from this empty etcd would report every Pod as deleted.
 func (c *Cluster) rejoin(on Hosts) []Step {
 	if !c.Stacked {
 		return []Step{{On: on, Commands: []string{join}}}
@@ -126,7 +126,8 @@ func (c *Cluster) stopAll() []Step {
 // restartCluster returns the steps that start the restored member and the kube-apiservers, and then rejoin the other members.
 func (c *Cluster) restartCluster(first Hosts) []Step {
 	steps := []Step{
-		// Without restored data, etcd would bootstrap an empty cluster.
+		// The note warns the operator because etcd would bootstrap an empty cluster if it were started after a failed
+		// restore.
 		{Note: "Continue only when the restore has succeeded.", On: first, Commands: appendCopy(c.Etcd.Start, waitCommand(""))},
 		c.startAPIServers(),
 	}
@@ -166,23 +167,24 @@ func (c *Cluster) dataLost() Disaster {
 }
 
 const (
-	// newest holds the arguments that make a restore use the newest data: the end of the change log, or the newest backup if
-	// no later changes were recorded. The runbook runs this restore on only one host, so that all members end up with the
-	// same data.
+	// newest holds the arguments that make "etcdha restore" use the newest data. That is the newest backup, plus any later
+	// etcd writes that were recorded in the backup store. The runbook runs this restore on only one host, so that all members
+	// end up with the same data.
 	newest = `now --cluster="$LINEAGE"`
 
 	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. Add that flag to each " +
 		"command that uses `now`."
 )
 
-// lineageSetting returns the shell assignment of LINEAGE. The commands must name the lineage, because a store can have
-// several, and no running cluster is left to identify the right one.
+// lineageSetting returns the shell assignment of LINEAGE. A lineage is a series of backups from one unbroken history of a
+// cluster, and a backup store can hold several. The recovery commands must name the lineage, because they cannot look it up
+// in a cluster that is down.
 func (c *Cluster) lineageSetting() string {
 	return "LINEAGE=" + text.Quote(c.Name+"/"+c.Backup.Lineage)
 }
 
-// backupSetting returns the shell assignment of BACKUP. It uses the backup id, which is unambiguous even if the store
-// has several lineages.
+// backupSetting returns the shell assignment that sets BACKUP to the id of the newest backup. An id is unambiguous even if
+// the store holds backups from several histories of the cluster, such as before and after a restore.
 func (c *Cluster) backupSetting() string { return "BACKUP=" + c.Backup.ID }
 
 // waitCommand returns a command that waits until etcd has a leader. On timeout, the command prints the end of etcd's log and
@@ -211,8 +213,9 @@ func (c *Cluster) namespaceDeleted() Disaster {
 	}
 }
 
-// removeNow is the step that deletes the temporary snapshot file now.db. The deletion is not simply appended to the previous
-// step: that step has a shell pipeline, which can hide a failure, so the file would be deleted even then.
+// removeNow is the step that deletes the temporary snapshot file now.db. It is a separate step so that the operator can first
+// check that the objects were restored. The restore command is a shell pipeline, which can exit with 0 after a failure. A
+// deletion chained to that command would then run despite the failure.
 var removeNow = Step{
 	Note: "When the objects are restored, remove the file, because it contains every Secret.", On: OneAPIServer,
 	Commands: []string{"rm -f now.db"},
@@ -285,8 +288,9 @@ func (c *Cluster) overwritten() Disaster {
 	}
 }
 
-// askForRecipients returns the instruction, shell variables and flags with which the operator supplies the backup's
-// public keys. The runbook cannot fill them in, because the manifest has only their fingerprints.
+// askForRecipients returns the parts of a runbook step that asks the operator for the public keys that encrypt the backups:
+// an instruction, shell assignments to fill in, and flags that use the assigned variables. etcdha cannot fill in the keys
+// itself, because a backup's metadata holds only their fingerprints.
 func (c *Cluster) askForRecipients() (request string, commands []string, flags string) {
 	request = "Set RECIPIENT to the public key that encrypts your backups."
 	names := []string{"RECIPIENT"}

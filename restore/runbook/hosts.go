@@ -39,7 +39,8 @@ func (c *Cluster) hostsLost() Disaster {
 		first = append(first, `etcdha restore files "$BACKUP" --apply`+c.storeFlags)
 	}
 
-	// kubeadm can rebuild the hosts only if etcd is stacked and runs as a static pod. It writes no manifest for any other etcd.
+	// kubeadm can rebuild the hosts only if etcd runs as a static pod on the control-plane nodes. kubeadm does not set up an
+	// etcd that runs in any other way.
 	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod {
 		if !c.Backup.Files || c.Backup.lacksKeys {
 			d.When += " The backup does not include the cluster's keys. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
@@ -90,8 +91,8 @@ func (c *Cluster) hostsLost() Disaster {
 	return d
 }
 
-// withService adds instructions for reinstalling the etcdha service on new hosts. It adds them to the introductory text
-// rather than as a step, because they do not always apply: the service may run on a host that was not lost.
+// withService adds instructions for reinstalling the etcdha service to the introductory text of d. The instructions are not a
+// step of their own, because they do not always apply: the etcdha service may be on a host that survived.
 func (c *Cluster) withService(d Disaster) Disaster {
 	line := "etcdha init"
 	if len(c.valuesOf("STORE")) > 1 {

@@ -67,8 +67,9 @@ func (c *Cluster) installerDataLost() Disaster {
 	return d
 }
 
-// installerFiles returns the step that restores the installer's files from the backup. The step checks that the backup
-// contains the cluster's original key file. Only then does it move aside any keys that the installer has newly generated.
+// installerFiles returns the step that restores the files of a Kubernetes installer, such as k3s, from the backup. On a new
+// host, the installer may already have generated new keys, which the step moves aside. Before it moves them, the step checks
+// that the backup contains the cluster's original key file.
 func (c *Cluster) installerFiles(flags string) Step {
 	const restore = "etcdha restore files latest"
 	key := text.Quote(c.Installer.Keep[0])
@@ -88,8 +89,9 @@ func getSnapshot(from string) string {
 	return "etcdha snapshot get " + from + " " + installer.SnapshotFile + " --kubernetes"
 }
 
-// installerRestore returns the steps that stop the members, restore a snapshot, and rejoin the other hosts. The
-// commands in get produce the snapshot file. No data is moved until that file exists.
+// installerRestore returns the steps that stop the members, restore a snapshot, and make the other hosts rejoin. The
+// parameter get lists the shell commands that produce the snapshot file. They run before the restore, so etcd's old data
+// stays in place if they fail.
 func (c *Cluster) installerRestore(on Hosts, get ...string) []Step {
 	r := c.Installer.Recovery
 	restore := []string{"etcdha host restore " + installer.SnapshotFile, "rm " + installer.SnapshotFile, r.StartRestored}

@@ -14,11 +14,12 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// AddHosts records how the hosts run etcd, and how commands connect to etcd.
+// AddHosts records how the hosts run etcd, and how the runbook's commands connect to etcd.
 //
-// service is "static-pod", "systemd", or "" to detect it on this host. dataDir is used if no member is found on this
-// host; "" means the default directory. kubeadm's certificates are left out of the settings, because the commands find
-// them automatically.
+// service is "static-pod" or "systemd". If it is "", AddHosts detects how this host runs etcd. dataDir is etcd's data
+// directory, and is used only if this host runs no member. If it is "", the default directory is used.
+//
+// If config uses kubeadm's standard certificates, their paths are not recorded, because the commands find them automatically.
 func (c *Cluster) AddHosts(service, dataDir string, config etcdclient.Config) {
 	c.Certificate = config.Cert
 	setup := c.ownSetup()
@@ -44,7 +45,8 @@ func (c *Cluster) AddHosts(service, dataDir string, config etcdclient.Config) {
 	}
 }
 
-// ownSetup returns the setup of the local etcd that holds this cluster's data, or else the setup of this host's main etcd.
+// ownSetup returns the setup of the etcd on this host that holds the data of cluster c. A host can have several etcd
+// instances. If none holds that data, ownSetup returns the instance that [etcdflags.OfHost] picks by default.
 func (c *Cluster) ownSetup() *etcdflags.Setup {
 	for _, s := range etcdflags.All("/") {
 		if s.Owner().Cluster == c.ID {

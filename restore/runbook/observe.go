@@ -62,8 +62,9 @@ func (c *Cluster) addAPIServers(endpoints []apiserver.Endpoint) {
 	}
 }
 
-// AddBackup records the newest backup, and the newest rehearsed backup of the same lineage. catalogs are the stores
-// that hold the newest backup.
+// AddBackup stores two backups in c.Backup. One is newest, the cluster's newest backup. The other is the newest backup that
+// has passed a test restore, among the backups from the same unbroken history of the cluster. AddBackup searches catalogs for
+// that second backup. The caller passes one catalog for each backup store that holds newest.
 func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalogs ...*snapshot.Catalog) error {
 	c.Backup = &Backup{ID: newest.ID, Lineage: newest.Cluster.Lineage, Revision: newest.Revision, Files: newest.Files != nil}
 	if f := newest.Files; f != nil && f.Keys != "" {
@@ -82,7 +83,8 @@ func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalo
 	return nil
 }
 
-// addRehearsed records the newest rehearsed backup in a store, unless a later rehearsal is already recorded.
+// addRehearsed searches one catalog for the newest backup that has passed a test restore. It stores that backup's id and the
+// time of the test in c.Backup, unless c.Backup already holds a more recent test.
 func (c *Cluster) addRehearsed(ctx context.Context, catalog *snapshot.Catalog, newest *snapshot.Backup) error {
 	found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.LatestRehearsed, Skip: func(l snapshot.Listing) bool {
 		return l.Lineage != newest.Cluster.Lineage || l.ReportedAt(snapshot.ReportRehearsal).IsZero()

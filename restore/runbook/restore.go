@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// join is the command that rejoins a member whose data is lost or outdated.
+// join is the command that adds a member back to the cluster after its data was lost or became outdated.
 const join = "etcdha member join --set-aside"
 
 // restoreOver returns the restore command for a host that may still have old data. If the restore fails, the old data
@@ -38,8 +38,8 @@ func (c *Cluster) restore(source string, flags ...string) string {
 	return command(words...)
 }
 
-// tryRestore returns a step with a dry run of the restore. The dry run detects an etcd that is too old before anything
-// is stopped.
+// tryRestore returns a step with a dry run of the restore. The dry run fails if the installed etcd is too old for the backup.
+// The operator thus learns of that problem before stopping anything.
 func (c *Cluster) tryRestore(source string) Step {
 	line := "etcdha restore " + source + c.storeFlags + " " + flag("data-dir", c.DataDir) + " --dry-run"
 	if c.Kubernetes {

@@ -52,12 +52,12 @@ type Backup struct {
 	Lineage    string
 	Revision   int64
 	Recipients []string // fingerprints of the public keys; empty if the backup is not encrypted
-	Files      bool     // true if the backup includes host files
+	Files      bool     // true if the backup includes files from the host, such as CA keys, besides the snapshot
 
 	Rehearsed   string    // id of the newest backup that was restored in a rehearsal, or ""
 	RehearsedAt time.Time // time of the rehearsal; zero if there was none
 
-	lacksKeys bool   // true if the host files are known to lack the cluster's keys
+	lacksKeys bool   // true if the backup includes files from the host, but keys of the cluster are known to be missing
 	storage   string // the storage version of the backup's db
 }
 
@@ -99,7 +99,7 @@ type Service struct {
 	Stop  []string // commands that stop etcd and wait until it has exited
 	Start []string
 	File  string // path of etcd's manifest or systemd unit
-	Form  string // the --render value that generates File
+	Form  string // the format of File, as a value of etcdha's --render flag
 }
 
 const (

@@ -38,7 +38,8 @@ const (
 	startEtcd = "start etcd"
 )
 
-// describe returns a Cluster for the temporary cluster, with the data directory of member m.
+// describe returns a copy of the runbook's Cluster that describes the temporary test cluster instead of the real one. Its
+// DataDir is the data directory of member m.
 func (t *runner) describe(m *throwaway.Server) *Cluster {
 	config := t.cluster.Config()
 	c := *t.runbook
@@ -105,9 +106,10 @@ func oneLine(s string) string {
 
 // shell prepares an sh process that runs command with the runbook's settings. The returned buffer receives its output.
 func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string) (*exec.Cmd, *bytes.Buffer) {
-	// This shell function adapts etcdha to the temporary cluster. It passes --apiserver-stopped, because a
-	// kube-apiserver on this host belongs to another cluster. It gives "member join" explicit flags, because the files
-	// on this host describe only the real members.
+	// This shell function wraps etcdha, so that the runbook's commands act on the temporary test cluster. The function adds
+	// --apiserver-stopped, because any kube-apiserver on this host belongs to the real cluster and is irrelevant to the test.
+	// It also passes the test member's settings to "member join" as flags. Otherwise, that command would read the settings
+	// from this host's files, which describe the real cluster.
 	const wrapped = `etcdha() {
   case "$*" in
   *--apiserver-stopped*) ;;
@@ -135,8 +137,9 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
 	return cmd, output
 }
 
-// isUserSetting reports whether an environment variable configures etcdha or etcdctl, and so must be removed. Such
-// variables point to the real cluster, and some would override the runbook's settings. ETCDHA_SPOOL_DIR is kept.
+// isUserSetting reports whether an environment variable must be hidden from the runbook's commands during a test. That
+// applies to all ETCDHA_ and ETCDCTL_ variables except ETCDHA_SPOOL_DIR. They point to the real cluster, and some would
+// override the runbook's settings.
 func isUserSetting(variable string) bool {
 	return strings.HasPrefix(variable, "ETCDCTL_") || strings.HasPrefix(variable, "ETCDHA_") && !strings.HasPrefix(variable, "ETCDHA_SPOOL_DIR=")
 }
@@ -145,9 +148,10 @@ var assignment = regexp.MustCompile(`^[A-Z]+=\S*$`)
 
 var initialClusterFlag = regexp.MustCompile(`--initial-cluster=(\S+)`)
 
-// waitAndStartMember waits until the channel is closed, which signals that a runbook command has ended. If the command is
-// "etcdha member join", it writes the etcd flags for m to a file while it runs; see [runner.startFile]. waitAndStartMember
-// then starts the member m.
+// waitAndStartMember waits for a runbook command to end, which is signaled by closing the channel ended.
+//
+// While it waits, it watches the file [runner.startFile]. The command "etcdha member join" writes the etcd flags for member m
+// to that file. As soon as the flags appear, waitAndStartMember starts m.
 func (t *runner) waitAndStartMember(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
 	file := t.startFile(m)
 	defer func() { _ = os.Remove(file) }() // a later command must not find the old file

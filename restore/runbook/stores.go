@@ -87,8 +87,9 @@ func (c *Cluster) valuesOf(name string) (values []string) {
 	return values
 }
 
-// inspectCommand returns the command that shows the state of a data directory: "etcdha restore salvage". If it is given a
-// store, that command saves a backup there. So whenever inspectCommand adds store flags, it also adds --dry-run.
+// inspectCommand returns an "etcdha restore salvage" command that only shows the state of the data directory. When salvage is
+// given a backup store, it normally saves a backup there. To prevent that, inspectCommand adds --dry-run whenever it adds
+// flags for a store.
 func (c *Cluster) inspectCommand() string {
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir)
 	if c.storeFlags == "" {
@@ -97,7 +98,8 @@ func (c *Cluster) inspectCommand() string {
 	return salvage + " --dry-run" + c.storeFlags
 }
 
-// chooseLineage returns the steps that set LINEAGE.
+// chooseLineage returns the steps in which the operator lists the backups and sets the shell variable LINEAGE. The variable
+// selects the series of backups to restore from, because a store can hold several histories of a cluster.
 func (c *Cluster) chooseLineage() []Step {
 	const note = "If the list has several lineages, use the heading above this cluster's newest backup, and ignore clones. When this " +
 		"runbook was written, the lineage was:"
