@@ -1,7 +1,7 @@
 // Package daemon assembles the daemon from its parts: package cronjobs, the watched configuration, the metrics, the webhooks
 // and the HTTP server. It also checks a configuration against the real clusters and stores.
 //
-// The package is not meant for other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package daemon
 
 import (

@@ -7,7 +7,7 @@
 // and the daemon would use them permanently. A process that runs one job and exits, such as a CronJob, has more ways to find
 // members: see [Finder.UseFallback].
 //
-// The package is not meant for other programs: see docs/testing.md.
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package endpoints
 
 import (
