@@ -98,9 +98,8 @@ func planFirstBackup(j config.Job, jitter time.Duration, base, now time.Time) pl
 	return plan{slot: slot, at: slot.Add(jitter), missed: j.Schedule.Between(base, slot, MaxMissed)}
 }
 
-// planNow plans an immediate run, and attributes it to the most recent scheduled time. A run that a Kubernetes CronJob starts
-// thus leaves the same job history as a run of the daemon. If the job has already run for that time, [planUnscheduled] plans
-// the run instead.
+// planNow plans an immediate run, and attributes it to the most recent scheduled time. This gives a Kubernetes CronJob the same
+// job history as the daemon. If that time already has a record, planNow falls back to [planUnscheduled].
 func planNow(j config.Job, last *status.Record, now time.Time) plan {
 	latest := j.Schedule.Latest(now)
 	if latest.IsZero() || last != nil && !last.Slot.Before(latest) {

@@ -36,9 +36,10 @@ func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
 	return nil
 }
 
-// hasBypassed reports whether the live cluster's history comes straight from lineage l, without passing through a newer
-// lineage that has the same cluster id. A raft term and index above those of l do not prove this, because any new cluster
-// reaches those numbers eventually.
+// hasBypassed reports whether the live cluster continues the backups in l, and never had the data of the backups in newer.
+// Each of the two is a lineage: a series of backups with one history. Both lineages have the same cluster id.
+//
+// A high raft term and index are no proof that the cluster continues l, because any new cluster reaches them eventually.
 func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *lineageSummary) bool {
 	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
 	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }

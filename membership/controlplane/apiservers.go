@@ -195,9 +195,10 @@ func (a *Apiservers) CheckExcused(ctx context.Context) error {
 	return nil
 }
 
-// Forget deletes the reports that the hosts in [Options.Excused] have stored in etcd about their apiservers. It keeps a
-// report if the Service default/kubernetes still lists the host's apiserver. An excused host that is not listed there has
-// left permanently. Its outdated report would block every later removal of a member.
+// Forget deletes the reports that departed hosts have stored in etcd about their apiservers. An outdated report would block
+// every later removal of a member.
+//
+// A host counts as departed if it is in [Options.Excused], and the Service default/kubernetes no longer lists its apiserver.
 func (a *Apiservers) Forget(ctx context.Context) {
 	if len(a.Excused) == 0 {
 		return

@@ -126,7 +126,8 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 		return err
 	}
 
-	// Find a time by which all backups of other lineages had started. Backup ids have whole seconds, so round up.
+	// Find the start of the newest backup from an earlier history of this cluster (another lineage). Backup ids have whole
+	// seconds, so round up.
 	var notBefore time.Time
 	for _, l := range listed {
 		isEarlier := l.Lineage != base.Cluster.Lineage && !own.IsOther(l.Lineage)

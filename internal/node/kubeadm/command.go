@@ -31,9 +31,10 @@ func Version(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(printed)), nil
 }
 
-// Registration returns the nodeRegistration section of a kubeadm configuration. socket is a path from [cri.Choose], or
-// "". The section disables kubeadm's preflight check that dataDir is empty. That directory may hold etcd's current data,
-// or old data that was renamed to keep it.
+// Registration returns the nodeRegistration section of a kubeadm configuration. The socket is a path from [cri.Choose], or "".
+//
+// The section disables kubeadm's preflight check that dataDir is empty. That directory may hold etcd's current data, or old
+// data that etcdha has set aside.
 func Registration(name, socket, dataDir string, ignoredChecks ...string) map[string]any {
 	ignored := append([]string{"DirAvailable-" + strings.ReplaceAll(dataDir, "/", "-")}, ignoredChecks...)
 	r := map[string]any{"name": name, "ignorePreflightErrors": ignored}
