@@ -79,7 +79,7 @@ func (f Files) HasV2Keys() (bool, error) {
 	return false, nil
 }
 
-// writesV2Keys reports whether a WAL file contains a v2 API request whose raft index is greater than the given index.
+// writesV2Keys reports whether a WAL file contains a user's v2 API request whose raft index is greater than since.
 func writesV2Keys(name string, since uint64) (bool, error) {
 	f, err := os.Open(name)
 	if err != nil {

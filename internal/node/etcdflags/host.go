@@ -59,7 +59,8 @@ func OfHost(root string) *Setup {
 	host := os.DirFS(root)
 	s := mainOf(host)
 
-	// An installer's etcd takes precedence, unless the installer uses an external etcd or was uninstalled.
+	// An installer's etcd takes precedence, unless the installer uses an external etcd. If the host has another etcd,
+	// the installer's etcd wins only if it has data and the other etcd is not a static pod.
 	switch found := findInstaller(host, s.Path != ""); {
 	case found == nil:
 	case !found.RunsEtcd:

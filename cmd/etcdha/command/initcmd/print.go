@@ -105,6 +105,7 @@ func configuredStores(name string) (urls []string, _ error) {
 const remainingDays = "s3:object-lock-remaining-retention-days"
 
 // permissionsFor returns the IAM statements that allow writing, reading and pruning backups in a store.
+// They combine the permissions that docs/storage.md lists for these tasks.
 func permissionsFor(s s3.Settings) []statement {
 	allow := func(resource string, actions ...string) statement {
 		return statement{Effect: "Allow", Action: actions, Resource: resource}
