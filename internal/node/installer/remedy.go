@@ -63,6 +63,13 @@ func (i *Installer) RecoverHint() string {
 // QuorumHint returns the remedy for a cluster that has stopped serving requests. how is the result of [Installer.RecoverHint].
 func QuorumHint(how string) string { return "to bring the cluster back with its newest data, " + how }
 
+// EmptiedHint returns the remedy for an etcd that is down and whose data directory is empty. If that etcd were started, it
+// could bootstrap a new, empty cluster. how is the result of [Installer.RecoverHint].
+func EmptiedHint(how string) string {
+	return "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
+		"to get the data back from another host, or else from the backups, " + how
+}
+
 // MemberHint returns the remedy for a member that is down or missing. i must not be nil.
 func (i *Installer) MemberHint() string {
 	hint := "to see why a member is failing: " + i.Log + "\n" + i.Members

@@ -28,6 +28,19 @@ type Call struct {
 
 	// Note prints a plain line to stderr at the info level. With a JSON log, it logs the line instead.
 	Note func(line string)
+
+	explain func(error) error // see [Call.ExplainWith]; may be nil
+}
+
+// ExplainWith sets a function that may improve the hint of the error with which the command ends.
+func (c *Call) ExplainWith(explain func(error) error) { c.explain = explain }
+
+// Explain passes a command's error through the function given to [Call.ExplainWith], if any.
+func (c *Call) Explain(err error) error {
+	if err == nil || c.explain == nil {
+		return err
+	}
+	return c.explain(err)
 }
 
 // Takes says which groups of flags a command accepts. When a hint suggests the command, the hint repeats the flags that
@@ -79,13 +92,18 @@ func (c *Call) Would(format string, args ...any) bool {
 
 // Action adapts a command's function and its options struct to urfave/cli.
 func Action[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
-	return func(c *cli.Context) error { return run(c.Context, NewCall(c), o) }
+	return func(c *cli.Context) error {
+		call := NewCall(c)
+		return call.Explain(run(c.Context, call, o))
+	}
 }
 
 // UrgentAction is like [Action], for a command that takes part in a restore. Such a command may use the disk space that
 // other commands reserve for etcd.
 func UrgentAction[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
-	return func(c *cli.Context) error { return run(diskspace.With(c.Context, diskspace.Urgent), NewCall(c), o) }
+	return Action(func(ctx context.Context, c *Call, o Options) error {
+		return run(diskspace.With(ctx, diskspace.Urgent), c, o)
+	}, o)
 }
 
 // NewCall returns the [Call] for a parsed command.

@@ -145,7 +145,11 @@ func askEndpoint[T any](ctx context.Context, config etcdclient.Config, endpoint 
 
 	began := cmdline.Now()
 	answer, err := ask(ctx, client)
-	return reply[T]{endpoint, answer, cmdline.Now().Sub(began), config.Diagnose(ctx, endpoint, err)}
+	took := cmdline.Now().Sub(began)
+	err = config.Diagnose(ctx, endpoint, err)
+
+	config.Endpoints = []string{endpoint} // explain this endpoint's error, even if other endpoints answer
+	return reply[T]{endpoint, answer, took, option.ExplainOutage(ctx, config, err)}
 }
 
 // reason returns the error message of a failed request, without the endpoint prefix.

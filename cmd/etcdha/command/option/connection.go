@@ -337,6 +337,8 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 	if err == nil && o.cluster != nil {
 		config.Endpoints = withOtherMembers(ctx, c.Log, o.cluster, config)
 	}
+
+	explainOutages(ctx, c, config)
 	return config, err
 }
 

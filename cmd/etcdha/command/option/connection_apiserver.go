@@ -53,5 +53,8 @@ func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *
 			return config, err
 		}
 	}
-	return config, o.readPassword(ctx, c, &config)
+
+	err := o.readPassword(ctx, c, &config)
+	explainOutages(ctx, c, config)
+	return config, err
 }

@@ -40,7 +40,7 @@ func NewOutcome(c *cmdline.Call, err error) Outcome {
 	o := Outcome{Passed: err == nil, DryRun: c.DryRun}
 	if err != nil {
 		o.Error = err.Error()
-		o.Hint = AddTypedFlags(c, fail.Hint(err))
+		o.Hint = AddTypedFlags(c, fail.Hint(c.Explain(err)))
 	}
 	return o
 }

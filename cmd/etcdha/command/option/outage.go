@@ -1,0 +1,54 @@
+package option
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
+)
+
+// setupFor returns how this host runs the etcd of some endpoints. Tests replace it.
+var setupFor = host.SetupFor
+
+// explainOutages makes the command pass its error through [ExplainOutage].
+func explainOutages(ctx context.Context, c *cmdline.Call, config etcdclient.Config) {
+	ctx = context.WithoutCancel(ctx) // the caller may cancel ctx before the command ends
+	c.ExplainWith(func(err error) error { return ExplainOutage(ctx, config, err) })
+}
+
+// ExplainOutage replaces the hint of err if no endpoint answers, and one of them is an etcd on this host that has lost its
+// data. The usual hint advises starting etcd, which could then bootstrap a new, empty cluster.
+func ExplainOutage(ctx context.Context, config etcdclient.Config, err error) error {
+	if err == nil || errors.Is(err, fail.ErrUnavailable) || !etcdclient.Down(err) {
+		return err
+	}
+
+	setup, setupErr := setupFor(config.Endpoints)
+	if setupErr != nil || !host.IsAmong(setup, config.Endpoints) {
+		return err
+	}
+
+	// If an endpoint answers, the connection that failed was to another server.
+	dir := host.EmptiedDataDir(setup)
+	if dir == "" || slices.ContainsFunc(config.Endpoints, func(url string) bool { return config.Answers(ctx, url) == nil }) {
+		return err
+	}
+
+	// Unfinished work comes first, because a recovery may have moved the data aside.
+	for _, w := range unfinished.OnHost(cmdline.Now(), remote.IsLocked(cmdline.Now())) {
+		if f := w.Finding(); w.StopsEtcd {
+			return fail.ReplaceHint(err, "%s", strings.TrimSpace(f.Text+"\n"+f.Remedy))
+		}
+	}
+
+	remedy := installer.EmptiedHint(setup.ManagerOf(0).RecoverHint())
+	return fail.ReplaceHint(err, "etcd's data is gone from %s on this host\n%s", dir, remedy)
+}
