@@ -90,8 +90,11 @@ func (s *setup) printStart(others []string, isRunningLocally, isUnguarded bool) 
 // printLastSteps prints what the user should do after "init --hosts". The steps include "etcdha member guard". That command
 // comes only now, because it needs etcdha to be installed on every node.
 func (s *setup) printLastSteps(isUnguarded bool) {
-	if isUnguarded {
-		console.Printf(s.out, "\nTo guard etcd against an empty disk, run on each node in turn:\n      %s\n", guardMember)
+	if !isUnguarded {
+		console.PrintNext(s.out, "etcdha status")
+		return
 	}
-	console.PrintNext(s.out, "etcdha status")
+
+	console.PrintThen(s.out, "To guard etcd against an empty disk, run on each node in turn:", guardMember)
+	console.Printf(s.out, "\nThen check the result:\n      etcdha status\n")
 }

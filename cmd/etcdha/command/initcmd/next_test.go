@@ -41,3 +41,11 @@ func TestInitOnOneNodeLeadsToTheStepsOfTheGuides(t *testing.T) {
 		expect.Contains(t, read(t, "../../../../docs/"+page), start)
 	}
 }
+
+func TestAMissingGuardIsTheNextStep(t *testing.T) {
+	for isUnguarded, want := range map[bool]string{true: guardMember, false: "etcdha status"} {
+		var screen strings.Builder
+		(&setup{out: &screen}).printLastSteps(isUnguarded)
+		equal(t, "next", regexp.MustCompile(`(?m)^next .*`).FindAllString(screen.String(), -1), []string{"next  " + want})
+	}
+}
