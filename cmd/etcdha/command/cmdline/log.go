@@ -44,8 +44,8 @@ etcdha daemon --config etcdha.yaml --log-format json`,
 		Description: `With --quiet, a command that succeeds prints only warnings, and data such as JSON or
 manifests. A command that fails prints its full output.
 
-On a terminal, and for the member commands, messages are plain sentences, unless
---log-format or --log-level is given.
+On a terminal, and for init, recover and the member commands, messages are plain sentences,
+unless --log-format or --log-level is given.
 The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set these two flags.`,
 		Flags: LogFlags(),
 	}
@@ -80,13 +80,16 @@ func NewLog(c *cli.Context) *slog.Logger {
 // services lists the commands that run until they are stopped. Their only output is their log.
 var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
 
+// guided lists the commands and groups whose log lines are mixed with the plans and steps that they print for people.
+var guided = []string{"init", "member", "recover"}
+
 // logsPlain reports whether to log plain sentences instead of key=value lines. Plain sentences are the default on a
-// terminal. The "member" commands log plain sentences even if stderr is redirected to a file, because their log lines are
-// mixed with the plans and steps that they print.
+// terminal. The [guided] commands log them without a terminal too, for example through ssh.
 func logsPlain(c *cli.Context) bool {
 	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
 	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")
-	isForPeople := console.IsTerminal(c.App.ErrWriter) || slices.Contains(strings.Fields(c.Command.HelpName), "member")
+	isGuided := slices.ContainsFunc(strings.Fields(c.Command.HelpName), func(word string) bool { return slices.Contains(guided, word) })
+	isForPeople := console.IsTerminal(c.App.ErrWriter) || isGuided
 	return isForPeople && !isService && !wantsLog
 }
 
