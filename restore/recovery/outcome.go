@@ -170,6 +170,9 @@ func (v *View) hasRestoredBackup() bool {
 	return loss != nil && v.Backup != nil && loss.Revision == v.storeEnd().Revision
 }
 
+// HasSaved reports whether this run has taken a backup of the recovered cluster.
+func (v *View) HasSaved() bool { return v.hasDone(Save) }
+
 // OldData returns the directories that were set aside, as HOST:PATH.
 func (v *View) OldData() (all []string) {
 	for _, h := range v.Hosts {

@@ -34,7 +34,7 @@ func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *
 	o.printUndo(c, v.RolledBack())
 	o.addTasks(c, v.Tasks())
 	o.addServiceTasks(c, v, func(name string) bool { return hosts.IsHere(ctx, name) })
-	printLeft(c, o.result.Tasks, oldData)
+	printLeft(c, o.result.Tasks, oldData, v.HasSaved())
 
 	isComplete := len(o.result.Tasks)+len(v.LeftOut()) == 0 && endpoint.IsFine()
 	switch {
@@ -104,7 +104,7 @@ func (o *recoverOptions) addRestarts(v *recovery.View, mayHaveWorkers bool) {
 	}
 }
 
-func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string) {
+func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string, hasSaved bool) {
 	if len(tasks)+len(oldData) > 0 {
 		console.Printf(c.Stdout, "\nLeft to do:\n")
 	}
@@ -112,8 +112,12 @@ func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string) {
 		printTask(c, fmt.Sprintf("%d. %s", i+1, task.Text), task.Command)
 	}
 
+	removal := "Remove it once you have a new backup"
+	if hasSaved {
+		removal = "A new backup was taken, so remove the old data once you have checked the cluster"
+	}
 	if len(oldData) > 0 {
-		console.Printf(c.Stdout, "\n%d. The old data can contain every Secret. Remove it once you have a new backup:\n", len(tasks)+1)
+		console.Printf(c.Stdout, "\n%d. The old data can contain every Secret. %s:\n", len(tasks)+1, removal)
 	}
 	for _, dir := range oldData {
 		console.Printf(c.Stdout, "      %s\n", dir)
