@@ -1,6 +1,7 @@
 package etcdclient
 
 import (
+	"regexp"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -38,10 +39,25 @@ const (
 	noHTTP2Hint = "if the endpoint is a proxy, configure it for TCP passthrough, or use a member's client URL"
 )
 
+// Hints for a connection that could not be opened.
+const (
+	hostDownHint = "check the address, and whether its host is up; if the host is up, check its firewall"
+	blockedHint  = "a firewall or a security policy of this host forbids the connection"
+)
+
+// dialFailure matches the error of a TCP dial, and captures its cause. A pattern is needed, because gRPC passes on only the
+// text of a dialer's error.
+var dialFailure = regexp.MustCompile(`dial tcp \S+: (?:\w+: )?([^";\n]+)`)
+
 // explanations map substrings of transport errors to a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
 	{"no such host", "no such host", "check the host name in the endpoint"},
+	{"dial tcp: lookup ", "the host name cannot be resolved", "check the host name in the endpoint, and whether the DNS server answers"},
+	{"no route to host", "no route to host", hostDownHint},
+	{"network is unreachable", "network is unreachable", "check the address, and the network interfaces and routes of this host"},
+	{"connect: permission denied", "the connection is not permitted", blockedHint},
+	{"connect: operation not permitted", "the connection is not permitted", blockedHint},
 	{"signed by unknown authority", unknownCA,
 		"specify the CA that signed etcd's server certificates; kubeadm keeps it in /etc/kubernetes/pki/etcd/ca.crt"},
 	{"cannot validate certificate", notForHost, "use a host name or address that is listed in the certificate"},
@@ -103,6 +119,9 @@ func Explain(endpoint string, err error) error {
 		return fail.WithHint(&endpointError{endpoint, noAnswer, err},
 			"check the endpoint, and whether a firewall is dropping packets; if the member is just slow, increase the timeout or "+
 				"reduce its load")
+	}
+	if match := dialFailure.FindStringSubmatch(text); match != nil {
+		return withProxyFailure(&endpointError{endpoint, match[1], err}, hostDownHint)
 	}
 
 	if s, ok := status.FromError(err); ok {

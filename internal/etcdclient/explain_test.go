@@ -12,6 +12,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -114,6 +116,29 @@ func TestWhyAConnectionFails(t *testing.T) {
 				t.Errorf("%q names a flag that a connection of a file does not have", said)
 			}
 		})
+	}
+}
+
+func TestDialErrorsAreShort(t *testing.T) {
+	const endpoint, dial = "https://192.0.2.3:2379", "dial tcp 192.0.2.3:2379: "
+
+	for cause, want := range map[string]string{
+		dial + "connect: connection refused":                        "connection refused",
+		dial + "connect: no route to host":                          "no route to host",
+		dial + "connect: network is unreachable":                    "network is unreachable",
+		dial + "connect: connection timed out":                      "connection timed out",
+		dial + "connect: permission denied":                         "the connection is not permitted",
+		dial + "i/o timeout":                                        "i/o timeout",
+		"dial tcp [2001:db8::3]:2379: connect: host is down":        "host is down",
+		"dial tcp: lookup cp3 on 192.0.2.53:53: no such host":       "no such host",
+		"dial tcp: lookup cp3 on 192.0.2.53:53: server misbehaving": "the host name cannot be resolved",
+	} {
+		raw := status.Errorf(codes.Unavailable, "connection error: desc = %q", "transport: Error while dialing: "+cause)
+
+		err := etcdclient.Explain(endpoint, raw)
+		if reasonOf(err, endpoint) != want || fail.Hint(err) == "" {
+			t.Errorf("%s: got %v (hint: %s), want %s and a hint", cause, err, fail.Hint(err), want)
+		}
 	}
 }
 
