@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/mountpoint"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -80,16 +81,17 @@ func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 	if create {
 		err := makeRoot(dir)
 		if errors.Is(err, syscall.EACCES) {
-			return nil, fail.ReplaceHint(unavailable(err), "choose another directory, or create it as root: install -d -m 700 -o USER DIRECTORY")
+			return nil, fail.WithHint(unavailable(err), "choose another directory, or create it as root: install -d -m 700 -o %s %s",
+				userName(os.Geteuid()), text.Quote(dir))
 		}
 		if err != nil {
-			return nil, openError(err)
+			return nil, openError(dir, err)
 		}
 	}
 
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, openError(err)
+		return nil, openError(dir, err)
 	}
 
 	// Check the mount again, because it may have been unmounted in the meantime. A later unmount does no harm: the open
@@ -124,20 +126,17 @@ func makeRoot(dir string) error {
 }
 
 // openError returns the error for a store that cannot be opened.
-func openError(err error) error {
+func openError(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return fail.WithHint(unavailable(err), "mount the file system, or create the directory once: mkdir -p -m 700 DIRECTORY")
+		return fail.WithHint(unavailable(err), "mount the file system, or create the directory once: mkdir -p -m 700 %s",
+			text.Quote(dir))
 	}
-	return unavailable(err)
+	return explainDenied(dir, ".", unavailable(err))
 }
 
 func unavailable(err error) error {
 	err = fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
 
-	if errors.Is(err, syscall.EACCES) {
-		return fail.WithHint(err, "everything in the store must belong to the user who runs etcdha\n"+
-			"if the directory contains only backups, run: chown -R USER DIRECTORY")
-	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "sync" && isUnsupported(err) {
 		return fail.WithHint(err, "this file system does not support fsync, so a crash could lose a backup: use another file system")
 	}
@@ -159,7 +158,7 @@ func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	case s.isNotExist(err):
 		return nil, fmt.Errorf("open %s: %w", key, storage.ErrNotExist)
 	default:
-		return nil, fmt.Errorf("open %s: %w", key, err)
+		return nil, fmt.Errorf("open %s: %w", key, explainDenied(s.root.Name(), key, err))
 	}
 }
 
@@ -203,7 +202,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 		return err
 	}
 	if err := s.delete(ctx, key); err != nil && !s.isNotExist(err) {
-		return fmt.Errorf("delete %s: %w", key, err)
+		return fmt.Errorf("delete %s: %w", key, explainDenied(s.root.Name(), path.Dir(key), err))
 	}
 	return nil
 }

@@ -120,7 +120,7 @@ func (s *Store) removeTemp(ctx context.Context, name string, seen fs.FileInfo) e
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("remove leftover %s: %w", name, unavailable(err))
+		return fmt.Errorf("remove leftover %s: %w", name, explainDenied(s.root.Name(), path.Dir(name), unavailable(err)))
 	}
 
 	s.removeEmpty(path.Dir(name))
@@ -156,7 +156,7 @@ func (s *Store) walkWith(w *walker) error {
 	case cannotOpenSubdir && (errors.Is(err, errLink) || s.isNotExist(err)):
 		return nil
 	default:
-		return unavailable(err)
+		return explainDenied(s.root.Name(), start, unavailable(err))
 	}
 }
 
@@ -188,8 +188,9 @@ func (w *walker) walk(dir *os.Root, name string) error {
 
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(sortKey(a), sortKey(b)) })
 	for _, e := range entries {
-		if err := w.visitEntry(dir, path.Join(name, e.Name()), e); err != nil {
-			return err
+		entry := path.Join(name, e.Name())
+		if err := w.visitEntry(dir, entry, e); err != nil {
+			return explainDenied(w.store.root.Name(), entry, err)
 		}
 	}
 	return nil

@@ -56,7 +56,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 
 	defer s.actAsOwnerOf(key)()
 	if err := s.commit(w); err != nil {
-		return err
+		return explainDenied(s.root.Name(), path.Dir(key), err)
 	}
 
 	if err := s.syncDir(w.dir); err != nil {
@@ -139,7 +139,7 @@ func (s *Store) begin(key string) (*pendingObject, error) {
 		}
 
 		if !errors.Is(err, fs.ErrNotExist) || try == maxTries || s.checkRoot() != nil {
-			return nil, err
+			return nil, explainDenied(s.root.Name(), path.Dir(key), err)
 		}
 	}
 }
