@@ -91,7 +91,7 @@ type view struct {
 //
 // inOutage is true if an open alert says that a member has no leader.
 func (v view) problems(inOutage bool) (all []problem) {
-	dangers := slices.DeleteFunc(status.Judge(*v.Cluster, v.now).Causes, func(r status.Cause) bool { return r.Level != status.Danger })
+	dangers := slices.DeleteFunc(v.causes(), func(r status.Cause) bool { return r.Level != status.Danger })
 	for i, r := range dangers {
 		if i == 0 && v.isDown() { // the verdict lists the cause of an outage first
 			all = append(all, v.downProblem(r, inOutage))
@@ -122,6 +122,9 @@ func (v view) problems(inOutage bool) (all []problem) {
 	}
 	return all
 }
+
+// causes returns the causes of the cluster's verdict. They name this host, because an alert is read elsewhere.
+func (v view) causes() []status.Cause { return status.JudgeOn(v.instance, *v.Cluster, v.now).Causes }
 
 // isDown reports whether etcd does not serve its data, as seen from this host.
 func (v view) isDown() bool { return v.isLeaderless() || v.Lost != nil || v.Err != "" }
@@ -262,7 +265,7 @@ func (v view) downMembers() (all []problem) {
 		return nil
 	}
 
-	causes := status.Judge(*v.Cluster, v.now).Causes
+	causes := v.causes()
 	isAtLimit := slices.ContainsFunc(v.Findings, func(f status.Finding) bool { return f.Code == finding.QuorumAtLimit })
 
 	for _, f := range v.Findings {
@@ -323,6 +326,10 @@ func (v view) captureProblem(c status.Coverage) problem {
 		p.Text += " for " + status.Age(stopped)
 		p.delay = settleDelay
 	}
+	if c.Err != "" {
+		p.Text += ": " + firstLine(c.Err)
+	}
+
 	if slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.Name == c.Store && s.Err != "" }) {
 		p.reason = reasonStore
 	}
@@ -355,7 +362,7 @@ func (v view) recoveryText(a *alert) (text string, isKnown bool) {
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
 	})
-	return v.Name + " is no longer in danger" + a.problemSuffix(), seesMembers && !isUnread && !v.isDown()
+	return v.Name + ": " + v.dangerRecoveryText(a), seesMembers && !isUnread && !v.isDown()
 }
 
 // mayBeExcused reports whether a passed run of the health job may be misleading. During planned work, that job ignores findings

@@ -10,11 +10,42 @@ import (
 
 // problemSuffix returns the suffix " (was: ...)" for a recovery message. The suffix quotes the problem of the open alert.
 func (a *alert) problemSuffix() string {
-	problem, _, _ := strings.Cut(a.Event.Error, "\n")
+	problem := firstLine(a.Event.Error)
 	if problem == "" {
 		return ""
 	}
 	return " (was: " + problem + ")"
+}
+
+func firstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
+}
+
+// dangerRecoveryText returns the recovery message for an alert about a danger. The message says only what this daemon sees. It
+// does not call the cluster safe, because other hosts may still be down.
+func (v view) dangerRecoveryText(a *alert) string {
+	isAboutEtcd := slices.Equal(a.Reasons, []string{reasonEtcd})
+	isAboutStores := slices.Equal(a.Reasons, []string{reasonStore})
+	hasHealthyMember := slices.ContainsFunc(v.Members, func(m status.Member) bool { return m.Local && m.Healthy })
+	seenOn := " (seen on " + v.instance + ")"
+
+	var readable []string
+	for _, s := range v.Stores {
+		if s.Err == "" {
+			readable = append(readable, "store "+s.Name)
+		}
+	}
+
+	switch {
+	case isAboutEtcd && hasHealthyMember && a.Keeper == v.instance:
+		return "etcd on " + v.instance + " answers again"
+	case isAboutEtcd:
+		return "etcd answers again" + seenOn
+	case isAboutStores && len(readable) > 0:
+		return strings.Join(readable, " and ") + " can be read again" + seenOn
+	}
+	return "daemon " + v.instance + " no longer sees this problem: " + firstLine(a.Event.Error)
 }
 
 // jobRecoveryText returns the recovery message for the alert of a job. For the health job, the message names the members that were

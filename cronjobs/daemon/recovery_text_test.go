@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -34,7 +35,15 @@ func TestAlertsNameTheirSubject(t *testing.T) {
 			},
 			healthy,
 			"prod is in danger: the store s3 cannot be read (seen on cp1)",
-			"prod is no longer in danger (was: the store s3 cannot be read: denied)",
+			"prod: daemon cp1 no longer sees this problem: the store s3 cannot be read: denied",
+		},
+		"a capture": {
+			func(c *status.Cluster) {
+				c.Captures = []status.Capture{{Store: "s3", Complete: statustest.Now, Err: "permission denied\ndetails"}}
+			},
+			func(c *status.Cluster) { c.Captures = []status.Capture{{Store: "s3", Complete: c.Observed}} },
+			"prod: daemon cp1 has captured no changes to store s3 for 5 minutes: permission denied",
+			"prod: changes are captured again in store s3",
 		},
 	} {
 		s, _, _, _ := newSite(t)
@@ -49,5 +58,22 @@ func TestAlertsNameTheirSubject(t *testing.T) {
 		if len(events) != 2 || events[0].Text != test.failure || events[1].Text != test.recovery {
 			t.Errorf("%s: the daemons have sent %+v", name, events)
 		}
+	}
+}
+
+func TestAlertsNameTheHostThatLostItsData(t *testing.T) {
+	s, cp1, _, _ := newSite(t)
+
+	cp1.local = func(c *status.Cluster) { c.Err, c.IsDown, c.EmptyDataDir = "connection refused", true, "/var/lib/etcd" }
+	s.run(time.Minute, "cp1 failure danger")
+	const want = "prod is in danger: etcd does not answer, and its data is gone from /var/lib/etcd on cp1 (seen on cp1)"
+	if got := s.events[0].Text; got != want {
+		t.Error(got)
+	}
+
+	cp1.local = healthy
+	s.run(time.Minute, "cp1 recovery danger")
+	if got := s.events[0].Text; got != "prod: etcd on cp1 answers again" {
+		t.Error(got)
 	}
 }

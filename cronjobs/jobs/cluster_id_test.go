@@ -72,7 +72,7 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 	// A member that is gone may have left its address to one of another cluster.
 	former := membership.Member{Listed: membership.Listed{ClientURLs: []string{w.config.Local}}}
 	running.finder.Learn(&membership.Observation{ClusterID: running.id.Load(), Members: []membership.Member{former}})
-	if seen := running.ObserveMembers(t.Context()); seen.Err == "" {
+	if seen := running.ObserveMembers(t.Context()); seen.Err == "" || strings.Contains(seen.Err, "observe cluster") {
 		t.Errorf("observed another cluster: %+v", seen)
 	}
 	if c, err := running.connect(t.Context()); err == nil {

@@ -42,7 +42,10 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 		options := w.observeOptions(endpoints)
 		options.ClusterID = id
 		options.Earlier = cmp.Or(w.observed.Load(), new(membership.Observation))
-		return membership.Observe(ctx, client, options)
+
+		// Drop the name of the operation from an error. The verdict and the alerts say in their own words what has failed.
+		o, err := membership.Observe(ctx, client, options)
+		return o, cmp.Or(errors.Unwrap(err), err)
 	})
 	if err != nil {
 		return nil, err

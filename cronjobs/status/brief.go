@@ -64,7 +64,7 @@ func (f Finding) brief() string {
 // members, the summary says "cut off" instead of reporting a lost quorum.
 func (j *judgement) briefOf(f Finding) string {
 	if f.Code == finding.QuorumLost && j.Remedies.CutOff != "" {
-		return "this host is cut off"
+		return j.host() + " is cut off"
 	}
 	return f.brief()
 }

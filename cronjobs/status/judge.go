@@ -58,8 +58,12 @@ const (
 )
 
 // Judge judges the state of a cluster, and lists its problems. Missing information never counts as safe.
-func Judge(c Cluster, now time.Time) Verdict {
-	j := &judgement{Cluster: &c, now: now}
+func Judge(c Cluster, now time.Time) Verdict { return JudgeOn("", c, now) }
+
+// JudgeOn is like [Judge], for a verdict that is read elsewhere, such as in an alert. The verdict calls the host that has
+// observed the cluster by the given name, instead of "this host".
+func JudgeOn(host string, c Cluster, now time.Time) Verdict {
+	j := &judgement{Cluster: &c, now: now, hostName: host}
 
 	if !j.QuorumLost(now) {
 		j.checkLeaderless()
@@ -133,10 +137,14 @@ const (
 // judgement collects the problems of one cluster.
 type judgement struct {
 	*Cluster
-	now     time.Time
-	reasons []Reason
-	topics  []topic // topics[i] belongs to reasons[i]
+	now      time.Time
+	hostName string // empty if the reader is on the host that has observed the cluster
+	reasons  []Reason
+	topics   []topic // topics[i] belongs to reasons[i]
 }
+
+// host returns the words for the host that has observed the cluster.
+func (j *judgement) host() string { return cmp.Or(j.hostName, "this host") }
 
 func (j *judgement) add(l Level, hint, format string, args ...any) {
 	j.addWithError(l, hint, "", format, args...)
@@ -205,7 +213,7 @@ func (j *judgement) checkMembers() {
 		j.addWithError(Danger, j.Hint, j.Err, "etcd does not answer")
 		j.setTopic(finding.EtcdDown)
 	case j.Err != "":
-		j.addWithError(Danger, lines(j.rejoinHint(), lines(testConnectionHint, j.Hint)), j.Err, "the members cannot be checked")
+		j.addWithError(Danger, lines(j.rejoinHint(), lines(j.testConnectionHint(), j.Hint)), j.Err, "the members cannot be checked")
 		j.setTopic(finding.EtcdUnchecked)
 	case j.Observed.IsZero() && j.isStarting(j.now):
 		j.add(Warning, "", "the members have not been checked yet")
@@ -264,8 +272,8 @@ func (j *judgement) addEmptyDataDir() {
 	hint := "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
 		"to get the data back from another host, or else from the backups, " + cmp.Or(j.Remedies.Recover, installer.Recover)
 
-	j.addWithError(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on this host", j.EmptyDataDir)
-	j.setBrief("etcd's data is gone from this host")
+	j.addWithError(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on %s", j.EmptyDataDir, j.host())
+	j.setBrief("etcd's data is gone from " + j.host())
 	j.setTopic(finding.EtcdDown)
 }
 

@@ -254,7 +254,7 @@ func (j *judgement) checkStores() {
 			// A store was still readable a short time ago, so the next attempt to read it may succeed.
 			level = Warning
 		}
-		j.addWithError(level, lines(s.Hint, testStoreHint), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
+		j.addWithError(level, lines(s.Hint, j.testStoreHint()), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
 		j.setBrief("no store can be read")
 		j.setTopic(finding.StoreDown, j.storeNames()...)
 		return
@@ -265,14 +265,14 @@ func (j *judgement) checkStores() {
 		s := &j.Stores[i]
 		switch {
 		case s.Err != "" && s.Read.IsZero():
-			j.addWithError(j.neverReadLevel(), lines(s.Hint, testStoreHint), s.Err, "the store %s cannot be read", s.Name)
+			j.addWithError(j.neverReadLevel(), lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
 			continue // the store's backups are unknown
 		case s.Err != "" && !s.InSight(j.now):
-			j.addWithError(Danger, lines(s.Hint, testStoreHint), s.Err, "the store %s cannot be read", s.Name)
+			j.addWithError(Danger, lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
 		case s.Err != "":
-			j.addWithError(Warning, lines(s.Hint, testStoreHint), s.Err, "the store %s cannot be read", s.Name)
+			j.addWithError(Warning, lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
 		case s.Read.IsZero() && j.anyStoreWasRead():
 			j.add(j.neverReadLevel(), daemonLogHint, "store %s has not been read yet", s.Name)

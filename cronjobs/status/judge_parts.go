@@ -53,7 +53,7 @@ func (j *judgement) checkBackupAge() {
 		j.add(Danger, hint, "no backup can be restored: all of them were found damaged")
 		j.setBrief("no backup can be restored")
 	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
-		j.add(j.neverReadLevel(), testStoreHint, "no backup was found in any readable store")
+		j.add(j.neverReadLevel(), j.testStoreHint(), "no backup was found in any readable store")
 		j.setTopic(finding.BackupsUnknown)
 	case latest == nil && j.isOverdueInAllStores():
 		j.add(Danger, hint, "there is no backup")
@@ -68,7 +68,7 @@ func (j *judgement) checkBackupAge() {
 	case j.Unsaved() && j.anyStoreFails():
 		// A store is unreadable, and may have received a backup since it was last read. So do not claim that no backup
 		// exists.
-		j.add(Danger, testStoreHint, "no backup of this cluster was seen in any readable store")
+		j.add(Danger, j.testStoreHint(), "no backup of this cluster was seen in any readable store")
 		j.setBrief("no backup of this cluster was seen")
 		j.setTopic(finding.BackupsUnknown)
 	case j.Unsaved():

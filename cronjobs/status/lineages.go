@@ -44,5 +44,5 @@ func (j *judgement) rejoinHint() string {
 	if !wasRestored || j.Remedies.Recover != "" {
 		return ""
 	}
-	return "if this host was down during a recovery or a rollback, rejoin it to the cluster: etcdha recover"
+	return "if " + j.host() + " was down during a recovery or a rollback, rejoin it to the cluster: etcdha recover"
 }

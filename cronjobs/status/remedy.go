@@ -9,10 +9,8 @@ import (
 
 // Hints that several reasons share.
 const (
-	daemonLogHint      = "check the daemon's log (or its pod's log): journalctl -u etcdha"
-	testStoreHint      = "to test the store and its credentials from this host: etcdha daemon check"
-	testConnectionHint = "to test the connection from this host: etcdha daemon check"
-	memberStatusHint   = "to see the cause, and what to do: etcdha member status"
+	daemonLogHint    = "check the daemon's log (or its pod's log): journalctl -u etcdha"
+	memberStatusHint = "to see the cause, and what to do: etcdha member status"
 )
 
 // damageHint says how to inspect and replace a damaged backup. The damaged backup can be deleted only after a newer
@@ -73,4 +71,12 @@ func (r Remedies) Lost() string {
 	}
 	return hint + "\n" +
 		"if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID"
+}
+
+func (j *judgement) testStoreHint() string {
+	return "to test the store and its credentials from " + j.host() + ": etcdha daemon check"
+}
+
+func (j *judgement) testConnectionHint() string {
+	return "to test the connection from " + j.host() + ": etcdha daemon check"
 }

@@ -56,8 +56,8 @@ func (j *judgement) checkRestore() {
 	r := &j.Restore
 	switch {
 	case j.KeyErr != "":
-		j.add(Danger, KeyHint, "this host cannot verify or restore any backup: %s", j.KeyErr)
-		j.setBrief("this host cannot verify or restore any backup")
+		j.add(Danger, KeyHint, "%s cannot verify or restore any backup: %s", j.host(), j.KeyErr)
+		j.setBrief(j.host() + " cannot verify or restore any backup")
 	case r.Unknown:
 		j.addWithError(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
@@ -75,8 +75,8 @@ func (j *judgement) checkRestore() {
 		return
 	case r.Unopened:
 		j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
-			"this host's keys cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
-		j.setBrief("this host's keys cannot decrypt the newest backup")
+			"%s's keys cannot decrypt the newest backup, %s in the store %s", j.host(), r.Backup.ID, r.Store)
+		j.setBrief(j.host() + "'s keys cannot decrypt the newest backup")
 	}
 
 	j.checkRecoveryKey()

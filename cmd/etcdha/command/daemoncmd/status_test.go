@@ -66,7 +66,7 @@ func (s *scene) capturedUntil(ago time.Duration) {
 func (s *scene) failToObserve(reason string) {
 	s.Active = ""
 	s.Observation = status.Observation{
-		Err: "observe cluster: https://127.0.0.1:2379: " + reason, Stores: s.Stores, Certificates: s.Certificates[:1],
+		Err: "https://127.0.0.1:2379: " + reason, Stores: s.Stores, Certificates: s.Certificates[:1],
 	}
 	s.capturedUntil(10 * time.Minute)
 }
