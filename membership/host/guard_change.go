@@ -72,26 +72,7 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
 	}
 
-	path, guarded, err := Guarded(g.Setup, g.member)
-	if err != nil {
-		return err
-	}
-
-	if path != "" {
-		g.old, err = textfile.Read(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in may not exist yet
-			return err
-		}
-		g.path = path
-		g.new = []byte(guarded)
-		g.ShowDiff(path, g.old, g.new)
-
-		if i := etcdflags.OfHost("/").Installer; i != nil {
-			g.Warn("each run of " + i.Name + " overwrites this file, so run etcdha member guard again afterwards")
-		}
-	}
-
-	if err := g.planKubeadm(ctx, report); err != nil || !g.Restarts() {
+	if err := g.planChanges(ctx, report); err != nil || !g.Restarts() {
 		return err
 	}
 
@@ -110,6 +91,33 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	return nil
 }
 
+// planChanges computes the changes, and shows them in the order in which [Guard.Apply] makes them.
+func (g *Guard) planChanges(ctx context.Context, report Stages) error {
+	path, guarded, err := Guarded(g.Setup, g.member)
+	if err != nil {
+		return err
+	}
+
+	if path != "" {
+		g.old, err = textfile.Read(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in may not exist yet
+			return err
+		}
+		g.path = path
+		g.new = []byte(guarded)
+	}
+
+	if err := g.planKubeadm(ctx, report); err != nil || path == "" {
+		return err
+	}
+
+	g.ShowDiff(path, g.old, g.new)
+	if i := etcdflags.OfHost("/").Installer; i != nil {
+		g.Warn("each run of " + i.Name + " overwrites this file, so run etcdha member guard again afterwards")
+	}
+	return nil
+}
+
 // planKubeadm computes and shows the change to kubeadm's configuration, from which kubeadm upgrade regenerates the manifest.
 func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 	if g.Setup.Image == "" {
@@ -122,7 +130,7 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 	}
 	if client == nil {
 		if g.path != "" {
-			g.Advise("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo this change. " +
+			g.Advise("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo the change below. " +
 				"To prevent that, pass --kubeconfig FILE, so that etcdha can also update kubeadm's configuration")
 		}
 		return nil
