@@ -10,7 +10,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -187,13 +186,7 @@ func (w *Worker) emptyDataDir() string {
 	if !w.isOnHost() {
 		return ""
 	}
-
-	setup := etcdflags.OfHost("/")
-	wal, isKnown := setup.WALDir()
-	if !isKnown || !datadir.IsEmptied(setup.DataDir(), wal) {
-		return ""
-	}
-	return setup.DataDir()
+	return host.EmptiedDataDir(etcdflags.OfHost("/"))
 }
 
 func (w *Worker) findUnused(ctx context.Context, o *membership.Observation) []membership.Finding {

@@ -269,8 +269,7 @@ func (j *judgement) addFinding(l Level, f Finding) {
 // addEmptyDataDir reports that etcd is down and that its data directory on this host is empty. The message says nothing
 // about the data on other hosts, because only etcdha recover inspects their disks.
 func (j *judgement) addEmptyDataDir() {
-	hint := "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
-		"to get the data back from another host, or else from the backups, " + cmp.Or(j.Remedies.Recover, installer.Recover)
+	hint := installer.EmptiedHint(cmp.Or(j.Remedies.Recover, installer.Recover))
 
 	j.addWithError(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on %s", j.EmptyDataDir, j.host())
 	j.setBrief("etcd's data is gone from " + j.host())

@@ -28,10 +28,6 @@ func TestNoCommandAdvisesStartingAnEmptiedEtcd(t *testing.T) {
 		t.Errorf("hint: %s\nwant: %s", got, want)
 	}
 
-	status, err := os.ReadFile("../daemoncmd/testdata/status/all-data-lost.txt")
-	expect.NoError(t, err)
-	expect.Contains(t, string(status), strings.Split(advice, "\n")...)
-
 	keepsHint := func(name, hint string) {
 		if hint == "" || strings.Contains(hint, advice) {
 			t.Errorf("%s: hint: %s", name, hint)
