@@ -189,11 +189,18 @@ func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 	}
 
 	if !n.IsOpen {
-		n = changeRecord{Old: make(map[string][]byte), New: make(map[string][]byte)}
+		n = n.onlyNotice()
+		n.Old = make(map[string][]byte)
+		n.New = make(map[string][]byte)
 		n.Member = c.Member
 		n.IsOpen = true
-		n.GiveUp = c.revertCommand()
+		n.GiveUp = c.revertCommand(oldProgram(next.Program()))
 		n.Version, _ = queryVersion(ctx, programOf(c.process()))
+	}
+
+	// An upgrade moves the old binary, so the notice must name its new path.
+	if c.Upgrades && n.Notice != nil {
+		n.Notice.GiveUp = n.GiveUp
 	}
 
 	f := host.FindAPIServer()
@@ -346,7 +353,7 @@ func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
 		return None{}, err
 	}
 
-	return l.forgetChange(ctx, None{})
+	return None{}, n.onlyNotice().writeOrDelete()
 }
 
 func (*Local) forgetChange(context.Context, None) (None, error) {

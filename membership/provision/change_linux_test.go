@@ -60,6 +60,35 @@ func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
 	})
 }
 
+func TestNoticeOutlastsTheChangeOfItsHost(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m1 := m.startEtcd()
+		c := m1.change(setQuota)
+		c.Line, c.Flags = "run: restart", " --set new"
+		expectLines := func() {
+			t.Helper()
+			work := do(m, provision.Look, peerURL).Unfinished[0]
+			expectEqual(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
+		}
+
+		do(m, provision.PostNotice, provision.Notice{Change: c, IsDue: true})
+		expectLines()
+		expectStage(m, c, stage{HasProcess: true})
+
+		c.IsUneven = true // a continuing command finds the earlier members changed
+		do(m, provision.ApplyChange, c)
+		expectEqual(t, "is open", do(m, provision.PostNotice, provision.Notice{Change: c, IsDue: true}).IsOpen, true)
+		expectLines()
+
+		do(m, provision.UndoChange, c)
+		expectEqual(t, "quota", m1.quota(), defaultQuota)
+		expectLines()
+
+		do(m, provision.RemoveNotice, none)
+		expectEqual(t, "unfinished work", len(do(m, provision.Look, peerURL).Unfinished), 0)
+	})
+}
+
 func TestRepeatedChangeIsUndoneToTheOriginalFiles(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()

@@ -42,19 +42,41 @@ func (c Change) id() string {
 	return fmt.Sprint(c.Settings, len(c.Certificates) > 0, sum)
 }
 
-// readRecord returns the record of this change that is stored on the host, or a zero record if there is none. It ignores a
+// readRecord returns the record of this change that is stored on the host, or only the notice if there is none. It ignores a
 // stored record that belongs to another member. It also ignores the record of a different change, unless that change was
 // interrupted and has left etcd down.
-func (c Change) readRecord() (n changeRecord) {
-	data, _ := textfile.Read(recordFile) // the file is usually missing
-	if json.Unmarshal(data, &n) != nil || n.Member != c.Member {
-		return changeRecord{}
+func (c Change) readRecord() changeRecord {
+	n := storedRecord()
+	if n.Member != c.Member {
+		return n.onlyNotice()
 	}
 
 	if isDown := n.IsOpen && c.process() == 0; n.Change != c.id() && !isDown {
+		return n.onlyNotice()
+	}
+	return n
+}
+
+// storedRecord returns the host's record, whichever change it belongs to. It returns a zero record if the file is missing or invalid.
+func storedRecord() (n changeRecord) {
+	data, _ := textfile.Read(recordFile) // the file is usually missing
+	if json.Unmarshal(data, &n) != nil {
 		return changeRecord{}
 	}
 	return n
+}
+
+// onlyNotice returns a record that has the notice of n, and no change.
+func (n changeRecord) onlyNotice() changeRecord {
+	return changeRecord{Restart: unfinished.Restart{Notice: n.Notice}}
+}
+
+// writeOrDelete stores the record, or deletes the file if the record has neither a change nor a notice.
+func (n changeRecord) writeOrDelete() error {
+	if n.Change == "" && n.Notice == nil {
+		return os.RemoveAll(recordFile)
+	}
+	return n.write()
 }
 
 func (n changeRecord) write() error {
@@ -66,7 +88,8 @@ func (n changeRecord) write() error {
 }
 
 // revertCommand returns the command that reverts the change, or "" if nothing needs reverting. Call it before the first edit.
-func (c Change) revertCommand() string {
+// oldBinary is the path at which this host will have the old etcd when the user runs the command.
+func (c Change) revertCommand(oldBinary string) string {
 	setup := etcdflags.OfHost("/")
 	hostname, _ := os.Hostname()
 	if c.IsUneven {
@@ -80,7 +103,7 @@ func (c Change) revertCommand() string {
 		// Replace the "run on HOST:" prefix of the command with this host, because only this host is known to have the old
 		// binary.
 		_, line, _ := strings.Cut(c.Line, ": ")
-		return "run on " + hostname + ": " + line + " --etcd " + text.Quote(oldProgram(setup.Program()))
+		return "run on " + hostname + ": " + line + " --etcd " + text.Quote(oldBinary)
 	case len(c.Settings) == 0:
 		return ""
 	}

@@ -69,6 +69,8 @@ var (
 	Readdress     = declare("readdress", (*Local).readdress)
 	StageEtcd     = declare("stage-etcd", (*Local).stageEtcd)
 	Renew         = declare("renew", (*Local).renew)
+	PostNotice    = declare("post-notice", (*Local).postNotice)
+	RemoveNotice  = declare("remove-notice", (*Local).removeNotice)
 	ApplyChange   = declare("apply-change", (*Local).applyChange)
 	ConfirmChange = declare("confirm-change", (*Local).confirmChange)
 	UndoChange    = declare("undo-change", (*Local).undoChange)

@@ -23,6 +23,7 @@ type restarting struct {
 	isRenewed, isExpired bool
 	restarts             int
 	note                 *fakeNote
+	notice               *provision.Notice
 }
 
 type fakeNote struct {
@@ -57,6 +58,12 @@ func (h *fakeHost) restartStep(name string, request []byte) (any, error) {
 		return newVersion, nil
 	case "plan-change":
 		return h.plan(decode[provision.Change](request)), nil
+	case "post-notice":
+		notice := decode[provision.Notice](request)
+		h.notice = &notice
+		return provision.Posted{IsChanged: h.note != nil, IsOpen: h.note != nil && h.note.isOpen}, nil
+	case "remove-notice":
+		h.notice = nil
 	case "apply-change":
 		h.apply(decode[provision.Change](request))
 	case "confirm-change":
@@ -66,7 +73,7 @@ func (h *fakeHost) restartStep(name string, request []byte) (any, error) {
 		h.flags, h.note = h.note.oldFlags, nil
 		h.restart()
 	case "forget-change":
-		h.note = nil
+		h.note, h.notice = nil, nil
 	case "set-for-kubeadm":
 		c, before := decode[provision.KubeadmChange](request), h.site.kubeadm
 		wanted := strings.Join(withSettings(nil, c.Settings), " ")

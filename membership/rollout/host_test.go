@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -17,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // A fakeHost has the state that the steps of package provision read and change.
@@ -57,7 +59,8 @@ func (h *fakeHost) state() string {
 	}
 	quota, _ := etcdflags.Value(h.flags, etcdflags.Quota)
 	return fmt.Sprintf("host %s unit=%t data=%t service=%t secrets=%t node=%t apiserver=%v quota=%s renewed=%t version=%s note=%t",
-		h.name, h.flags != nil, h.owner.Member != 0, h.hasService, h.hasSecrets, h.isNode, servers, quota, h.isRenewed, h.version, h.note != nil)
+		h.name, h.flags != nil, h.owner.Member != 0, h.hasService, h.hasSecrets, h.isNode, servers, quota, h.isRenewed, h.version,
+		h.note != nil || h.notice != nil)
 }
 
 // A login is the connection of a command to a host.
@@ -191,6 +194,9 @@ func (h *fakeHost) look() provision.Report {
 	}
 	r.Name = cmp.Or(h.hostname, h.name)
 	r.Etcdha = h.etcdha
+	if n := h.notice; n != nil {
+		r.Unfinished = []unfinished.Work{{Code: finding.RestartUnfinished, Since: n.Since, Continue: n.Change.Line + n.Change.Flags}}
+	}
 	r.Etcd.NeedsGuard = h.needsGuard
 	if r.Etcd.Owner = h.owner; h.flags != nil {
 		r.Etcd.File, r.Etcd.Flags, r.Etcd.Version, r.Etcd.Program = "etcd.service", h.flags, h.version, provision.Program

@@ -233,3 +233,49 @@ func TestSettingThatStopsEtcdIsUndoneAlsoAfterAKill(t *testing.T) {
 		s.isAt(start)
 	}
 }
+
+// The command runs on m1, which is the last host of the first line, and has no part in the second.
+func TestKilledRestartIsKnownOnAllItsHosts(t *testing.T) {
+	for _, line := range []string{setQuota, setQuota + " m2 m3"} {
+		drama{cluster: three, line: line}.killedAfterEachCall(t, func(s *site, _, goal string) {
+			var open *fakeHost
+			for _, h := range s.hosts {
+				if h.note != nil && h.note.isOpen {
+					open = h
+				}
+			}
+
+			if open != nil {
+				for _, name := range []string{"m1", "m2", "m3"} {
+					n := s.host(name).notice
+					if n == nil || n.Stops != open.name || !n.Since.Equal(open.notice.Since) {
+						t.Fatalf("while %s restarts, %s has the notice %+v", open.name, name, n)
+					}
+				}
+			}
+
+			s.must(line)
+			s.isAt(goal)
+		})
+	}
+}
+
+func TestContinuedRestartKeepsItsBeginning(t *testing.T) {
+	s := newSite(t, three)
+	killWhen := func(isReached func() bool) {
+		for dies := 1; !isReached(); dies++ {
+			expect.NoError(t, s.Sleep(t.Context(), membership.LockWait))
+			if s.newCommand(dies).run(setQuota) == nil {
+				t.Fatal("the command has survived")
+			}
+		}
+	}
+
+	killWhen(func() bool { return s.host("m1").notice != nil })
+	began := s.host("m1").notice.Since
+	killWhen(func() bool { return s.host("m3").note != nil })
+
+	if since := s.host("m3").notice.Since; !since.Equal(began) {
+		t.Errorf("the restart began at %s, and m3 says %s", began, since)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -46,6 +47,9 @@ type Restarts struct {
 	kubeadm    *machine // the host that updates kubeadm's configuration; nil if no update is needed
 	cas        []byte   // the CAs that the members trust, in PEM
 
+	since    time.Time // when the restart began; zero until the hosts are told of it
+	stopping *hostTask // the task whose member may be out of service, or nil
+
 	isPartial    bool // the user has selected only some of the members
 	lacksClients bool // the list of apiservers could not be read from etcd yet
 }
@@ -56,6 +60,7 @@ type hostTask struct {
 	host   *machine
 	member membership.Listed // zero if the host runs only etcd clients
 	change provision.Change
+	posted provision.Posted // the host's answer to the last notice
 }
 
 func (t *hostTask) isDue() bool { return t.IsOpen || !t.IsApplied }

@@ -23,7 +23,24 @@ type Restarted struct {
 
 // Run performs the work that [Restarts.Check] has planned. If backup is not nil, Run calls it once, when the cluster is
 // serving and before the first member is stopped.
-func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdclient.Config) error) (done Restarted, _ error) {
+func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdclient.Config) error) (done Restarted, err error) {
+	if len(r.due()) > 0 {
+		r.since = r.beginning()
+		err = r.postNotices(ctx)
+	}
+	if err == nil {
+		done, err = r.runTasks(ctx, backup)
+	}
+
+	if err != nil {
+		r.settleNotices(ctx)
+		return done, err
+	}
+	return done, r.deleteRecords(ctx)
+}
+
+// runTasks performs the tasks that are due, and then the steps that follow the last restart.
+func (r *Restarts) runTasks(ctx context.Context, backup func(context.Context, etcdclient.Config) error) (done Restarted, _ error) {
 	if err := r.renewExpired(ctx); err != nil {
 		return done, err
 	}
@@ -46,6 +63,7 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 			backup = nil
 		}
 
+		r.noteStopping(ctx, t)
 		if err := r.runTask(ctx, t, len(due) == 1); err != nil {
 			return done, err
 		}
@@ -60,7 +78,8 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 		}
 	}
 
-	for _, finish := range []func(context.Context) error{r.observe, r.awaitVersion, r.disarm, r.setForKubeadm, r.deleteRecords} {
+	r.noteStopping(ctx, nil)
+	for _, finish := range []func(context.Context) error{r.observe, r.awaitVersion, r.disarm, r.setForKubeadm} {
 		if err := finish(ctx); err != nil {
 			return done, err
 		}
@@ -76,12 +95,7 @@ func (r *Restarts) runTask(ctx context.Context, t *hostTask, isLast bool) (err e
 	t.change.Wait = r.Wait
 	t.change.IsFull = len(r.seen.Alarms) > 0
 	t.change.Endpoint = r.endpointFor(t)
-	t.change.Line = r.Line
-	t.change.Flags = r.Flags
-	for name := range r.Settings {
-		differs := func(other *hostTask) bool { return other.host.setting(name) != t.host.setting(name) }
-		t.change.IsUneven = t.change.IsUneven || slices.ContainsFunc(r.tasks, differs)
-	}
+	t.change = r.withCommand(t.change)
 
 	hasApiserver := false
 	client := r.Connect()
@@ -183,6 +197,11 @@ func (r *Restarts) deleteRecords(ctx context.Context) error {
 		if _, err := provision.ForgetChange.On(ctx, t.host, provision.None{}); err != nil {
 			return err
 		}
+	}
+
+	if h := r.bystander(); h != nil {
+		_, err := provision.RemoveNotice.On(ctx, h, provision.None{})
+		return err
 	}
 	return nil
 }

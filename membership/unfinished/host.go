@@ -33,7 +33,8 @@ const (
 )
 
 // A Restart is the record that a host keeps while an etcdha command is restarting members. The record is written before the
-// command edits any file on the host. It is kept until the whole command has ended.
+// command edits any file on any host. It is kept until the whole command has ended. Until the restart reaches the host, only
+// Notice is set.
 type Restart struct {
 	Member datadir.Owner // IDs of the etcd member on this host; zero if the host runs only etcd clients
 	At     time.Time
@@ -41,6 +42,18 @@ type Restart struct {
 
 	// Continue and GiveUp have the same format as in [Work]. GiveUp is "" if there is nothing to undo. Records from
 	// earlier etcdha versions have neither field.
+	Continue, GiveUp string
+
+	Notice *RestartNotice `json:",omitempty"` // nil in records from earlier etcdha versions
+}
+
+// A RestartNotice describes a restart as a whole. Every host of the restart has one, and so does the host that runs the command.
+type RestartNotice struct {
+	Member datadir.Owner // the member on the host that keeps the notice, or zero
+	Since  time.Time     // when the restart began; continuing the restart does not change it
+	Stops  string        // the member that the restart is taking out of service, or ""
+
+	// Continue and GiveUp have the same format as in [Restart].
 	Continue, GiveUp string
 }
 
@@ -90,28 +103,48 @@ func findRecovery(now time.Time) []Work {
 
 func findRestart(hostname string) []Work {
 	var r Restart
-	if !decode(RestartFile, &r) || !r.IsOpen && r.Continue == "" {
+	if !decode(RestartFile, &r) {
 		return nil
 	}
 
-	// Ignore the record if the member has since been replaced or restored.
-	if r.Member != (datadir.Owner{}) && r.Member != etcdflags.OfHost("/").Owner() {
+	notice := r.Notice
+	if !isCurrent(r.Member) {
+		r = Restart{}
+	}
+
+	w := Work{
+		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen,
+		Continue: r.Continue, GiveUp: r.GiveUp,
+	}
+	// The notice takes precedence, so that all hosts describe the restart alike.
+	if notice != nil && isCurrent(notice.Member) {
+		w.Since = notice.Since
+		w.Members = notice.Stops
+		w.Continue = notice.Continue
+		w.GiveUp = notice.GiveUp
+	}
+	if !r.IsOpen && w.Continue == "" {
 		return nil
 	}
 
 	forget := "rm " + RestartFile
-	stopped := ""
 	// Choose the advice for abandoning the restart. Normally, the user just deletes the record file. But if the interrupted
 	// restart may have left etcd stopped, the user must restart the member instead.
 	if r.IsOpen && r.Member != (datadir.Owner{}) {
 		forget = "etcdha member restart"
-		stopped = etcdflags.OfHost("/").Value("name")
+		stopped := finding.Subjects(w.Members, etcdflags.OfHost("/").Value("name"))
+		w.Members = strings.Join(slices.Compact(stopped), ",")
 	}
 
-	return []Work{{
-		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen, Members: stopped,
-		Continue: cmp.Or(r.Continue, repeatCommand), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
-	}}
+	w.Continue = cmp.Or(w.Continue, repeatCommand)
+	w.GiveUp = cmp.Or(w.GiveUp, "run on "+hostname+": "+forget)
+	return []Work{w}
+}
+
+// isCurrent reports whether a record that was written for a member still applies to this host. It does not if the member
+// has since been replaced or restored.
+func isCurrent(member datadir.Owner) bool {
+	return member == datadir.Owner{} || member == etcdflags.OfHost("/").Owner()
 }
 
 func findRewiring(hostname string) []Work {

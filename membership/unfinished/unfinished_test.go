@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
@@ -41,6 +42,29 @@ func TestWorkOnAHostHasBothLines(t *testing.T) {
 		expect.Contains(t, found[0].Text+found[0].Remedy, strings.Split(want, "|")...)
 		if running := Findings(OnHost(noon, true)...)[0]; running.Severity != membership.Notice || running.Remedy != "" {
 			t.Errorf("while its command runs: %+v", running)
+		}
+	}
+}
+
+func TestRestartExplainsItsMemberOnOtherHosts(t *testing.T) {
+	const notice = `"Notice": {"Since": "2026-03-01T12:00:00Z", "Stops": "cp3", "Continue": "run: new", "GiveUp": "run: old"}`
+
+	for host, record := range map[string]string{
+		"not reached": `{` + notice + `}`,
+		"done":        `{"At": "2026-03-01T12:00:30Z", "Continue": "run: new", "GiveUp": "run: old", ` + notice + `}`,
+	} {
+		withFiles(t, map[string]string{RestartFile: record})
+		f := Findings(OnHost(noon, false)...)[0]
+		expect.Contains(t, f.Text, "since 2026-03-01 12:00:00 UTC")
+
+		causes := finding.Group([]finding.Fact{
+			{Code: finding.MemberDown, Subjects: []string{"cp3"}, Weight: finding.Warning, Remedy: "wait"},
+			{Code: finding.QuorumAtLimit, Subjects: []string{"cp3"}, Weight: finding.Warning, Remedy: "wait"},
+			{Code: finding.SettingsDiffer, Subjects: []string{"cp1"}, Weight: finding.Warning, Remedy: "wait"},
+			{Code: f.Code, Subjects: finding.Subjects(f.Involves), Weight: finding.Warning, Remedy: f.Remedy},
+		})
+		if len(causes) != 1 || causes[0].Remedy != "to continue, run: new\nto give it up, run: old" {
+			t.Errorf("%s: %+v", host, causes)
 		}
 	}
 }
