@@ -70,8 +70,10 @@ func (r *Restarts) postNotices(ctx context.Context) (err error) {
 	if !notice.Change.IsUneven && r.Binary == nil {
 		notice.GiveUp = r.tasks[0].posted.GiveUp
 	}
-	_, postErr := provision.PostNotice.On(ctx, h, notice)
-	return errors.Join(err, postErr)
+
+	// The restart does not depend on this notice, and the local host may be a container with a read-only file system.
+	_, _ = provision.PostNotice.On(ctx, h, notice)
+	return err
 }
 
 // noteStopping tells the hosts which task comes next, or with nil, that no member is out of service. Errors are ignored: at

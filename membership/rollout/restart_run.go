@@ -200,8 +200,8 @@ func (r *Restarts) deleteRecords(ctx context.Context) error {
 	}
 
 	if h := r.bystander(); h != nil {
-		_, err := provision.RemoveNotice.On(ctx, h, provision.None{})
-		return err
+		_, _ = provision.RemoveNotice.On(ctx, h, provision.None{}) // fails on a read-only file system, even without a notice
+		return ctx.Err()
 	}
 	return nil
 }
