@@ -9,6 +9,7 @@ package unfinished
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/membership"
@@ -69,11 +70,26 @@ func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...)
 // running is that command, in the format of [Work.Continue]. The findings do not advise the user to run it again.
 func FindingsFor(running string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
-		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue+other.GiveUp == w.Continue+w.GiveUp }) {
+		if !slices.ContainsFunc(all[:i], w.isSameJob) {
+			w.GiveUp = strings.Join(w.giveUpCommands(all), "\nand ")
 			found = append(found, w.findingFor(running))
 		}
 	}
 	return found
+}
+
+// isSameJob reports whether two hosts report the same job. That is so if the same command continues both.
+func (w Work) isSameJob(other Work) bool { return w.Code == other.Code && w.Continue == other.Continue }
+
+// giveUpCommands returns the distinct commands with which the hosts that report this job give it up. Some restarts need
+// a command on each host.
+func (w Work) giveUpCommands(all []Work) (commands []string) {
+	for _, other := range all {
+		if w.isSameJob(other) && other.GiveUp != "" && !slices.Contains(commands, other.GiveUp) {
+			commands = append(commands, other.GiveUp)
+		}
+	}
+	return commands
 }
 
 // OutageHint returns the hint for an etcd that does not answer, if unfinished work may be the cause. Otherwise it returns "".
