@@ -24,7 +24,7 @@ func TestGuardShowsItsChangesInTheOrderOfItsSteps(t *testing.T) {
   clusters: [{name: c, cluster: {server: %q, certificate-authority: ca.crt}}]}`
 
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"data": {"ClusterConfiguration": %q}}`,
+		_, _ = fmt.Fprintf(w, `{"data": {"ClusterConfiguration": %q}}`,
 			"apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\netcd:\n  local:\n    dataDir: /var/lib/etcd\n")
 	}))
 	defer api.Close()
