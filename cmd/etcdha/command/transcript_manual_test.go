@@ -19,7 +19,12 @@ func TestMembershipGuide(t *testing.T) {
 		"Refused steps":          "| m1 leader\n| m2\n| m3 stopped\n",
 		"New addresses":          healthyMembers,
 		"Automation":             healthyMembers + newEtcdStarts,
-		"Defragment":             "| m1 leader\n| m2 db=600MiB inuse=100MiB\n| m3\n",
+	})
+}
+
+func TestMaintenanceGuide(t *testing.T) {
+	tellExamples(t, "docs/maintenance.md", map[string]string{
+		"Defragment": "| m1 leader\n| m2 db=600MiB inuse=100MiB\n| m3\n",
 	})
 }
 
