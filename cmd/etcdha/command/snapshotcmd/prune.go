@@ -39,7 +39,7 @@ etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14 --
 		Description: `The command always keeps the newest backup, the newest re-verified backup, the newest
 rehearsed one, and the one with the highest revision. It also keeps backups that are held,
 locked by the store, or dated in the future. For 30 days, it keeps the last backup before
-each change of the members' client addresses, and the changes captured after it.
+each change of the members' client addresses.
 
 Backups of other lineages of the cluster are removed only by --keep-lineages. To prune a
 specific lineage, pass --cluster NAME/LINEAGE. Files left by interrupted saves and copies
