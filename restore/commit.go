@@ -49,7 +49,8 @@ func (t *target) commit() error {
 		created = append(created, t.walDir)
 	}
 	for _, dir := range append(created, filepath.Join(t.dataDir, "member")) {
-		if err := t.sync(filepath.Dir(dir)); err != nil {
+		// A directory that this user may write but not read cannot be synced.
+		if err := t.sync(filepath.Dir(dir)); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 	}
@@ -70,7 +71,7 @@ func (t *target) placeMember() error {
 
 	before := ownerOf(dir)
 	if os.Getuid() == 0 {
-		if err := t.owner.chown(dir); err != nil {
+		if err := t.chown(dir); err != nil {
 			return err
 		}
 	}
@@ -135,7 +136,7 @@ func (t *target) finish(root string) error {
 	}
 
 	for _, dir := range t.created {
-		if err := t.owner.chown(dir); err != nil {
+		if err := t.chown(dir); err != nil {
 			return err
 		}
 	}
@@ -145,7 +146,7 @@ func (t *target) finish(root string) error {
 			return err
 		}
 
-		if err := t.owner.chown(path); err != nil {
+		if err := t.chown(path); err != nil {
 			return err
 		}
 
@@ -154,12 +155,26 @@ func (t *target) finish(root string) error {
 		if d.IsDir() {
 			mode = dirMode
 		}
-		if err := os.Chmod(path, mode); err != nil {
+		// Some file systems, such as SMB shares, take all modes from their mount options.
+		if err := os.Chmod(path, mode); err != nil && !isRefusal(err) {
 			return err
 		}
 
 		return t.sync(path)
 	})
+}
+
+// chown gives path to the owner of the restored files. If the caller has not named that owner, a refusal is not an error.
+func (t *target) chown(path string) error {
+	if t.owner == nil {
+		return nil
+	}
+
+	err := t.owner.chown(path)
+	if !t.isOwnerRequired && isRefusal(err) {
+		return nil
+	}
+	return err
 }
 
 // sync syncs a file or a directory.

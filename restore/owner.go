@@ -1,7 +1,9 @@
 package restore
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -53,19 +55,51 @@ func parseID(s string) (int, error) {
 	return int(id), err
 }
 
-// ownerOf returns the owner of dir. If dir does not exist, it returns the owner that dir should get: the current user
-// or, when running as root, the owner of the nearest existing parent.
-func ownerOf(dir string) *Owner {
-	self := &Owner{UID: os.Getuid(), GID: os.Getgid()}
-	if _, err := os.Stat(dir); err != nil && self.UID != 0 {
-		return self
+// defaultOwner returns the user who probably runs etcd on the restored files, for a restore without [Options.Owner]. That is
+// the first user other than root among: the owner of the data directory, the owner of old data in it, and
+// [Options.ServiceOwner].
+//
+// It returns nil unless this process runs as root, because only root can give files away.
+func defaultOwner(o Options) *Owner {
+	if os.Getuid() != 0 {
+		return nil
 	}
 
+	ofDir := ownerOf(o.DataDir)
+	candidates := []*Owner{ofDir, ownerOfOldData(o.DataDir), o.ServiceOwner}
+	for _, owner := range candidates {
+		if owner != nil && owner.UID != 0 {
+			return owner
+		}
+	}
+	return ofDir
+}
+
+// ownerOfOldData returns the owner of the member in dataDir, or else of the member that was last set aside there. It returns
+// nil if there is neither.
+func ownerOfOldData(dataDir string) *Owner {
+	entries, _ := os.ReadDir(dataDir) // a missing directory has no old data
+
+	var owner *Owner
+	for _, e := range entries { // sorted by name, and so by the time in the suffix
+		switch {
+		case e.Name() == "member":
+			return ownerOf(filepath.Join(dataDir, e.Name()))
+		case strings.HasPrefix(e.Name(), "member."):
+			owner = ownerOf(filepath.Join(dataDir, e.Name()))
+		}
+	}
+	return owner
+}
+
+// ownerOf returns the owner of dir or, if dir does not exist, of its nearest existing parent.
+func ownerOf(dir string) *Owner {
 	for {
 		if fi, err := os.Stat(dir); err == nil {
 			st := fi.Sys().(*syscall.Stat_t)
 			return &Owner{UID: int(st.Uid), GID: int(st.Gid)}
 		}
+
 		parent := filepath.Dir(dir)
 		if parent == dir {
 			return &Owner{UID: os.Getuid(), GID: os.Getgid()}
@@ -88,7 +122,13 @@ func (o *Owner) chown(path string) error {
 
 	if err := os.Lchown(path, o.UID, o.GID); err != nil {
 		return fail.WithHint(fmt.Errorf("change the owner of %s to uid %d: %w", path, o.UID, err),
-			"run as root, or set --owner to your own user")
+			"run the restore as the user of etcd, without --owner; or as root, on a disk where root may change owners")
 	}
 	return nil
+}
+
+// isRefusal reports whether the system does not allow a change of owner or mode, as opposed to a failure of the disk. NFS with
+// root_squash and a container without capabilities return EPERM. A user namespace returns EINVAL for a user that it does not map.
+func isRefusal(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
 }

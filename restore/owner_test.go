@@ -60,8 +60,7 @@ func TestOwnersByNameAndNumber(t *testing.T) {
 // stranger is a user to whom only root can give files.
 var stranger = restore.Owner{UID: 65534, GID: 65533}
 
-// By default, the restored files belong to the owner of the data directory, or of its nearest existing
-// parent, so that etcd can read them. Only root can change owners.
+// By default, root gives the restored files to the user who probably runs etcd.
 func TestOwnerOfRestoredFiles(t *testing.T) {
 	need.Root(t, "test")
 	want := stranger
@@ -93,6 +92,35 @@ func TestOwnerOfRestoredFiles(t *testing.T) {
 				if got := ownerOf(filepath.Join(root, name)); got != want {
 					t.Errorf("%s belongs to %+v, want %+v", name, got, want)
 				}
+			}
+		})
+	}
+}
+
+// The data directory belongs to root, as the mount of a container does, so it does not show who runs etcd.
+func TestOwnerInADirectoryOfRoot(t *testing.T) {
+	need.Root(t, "test")
+	service := restore.Owner{UID: 9900, GID: 9900}
+	for name, test := range map[string]struct {
+		oldData string
+		want    restore.Owner
+	}{
+		"the old member's":           {"data/member/", stranger},
+		"of data that was set aside": {"data/member.20261230T111956.569Z/", stranger},
+		"the service's":              {"data/lost+found/", service},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			makeTree(root, test.oldData+"file")
+			must(os.Chown(filepath.Join(root, test.oldData), stranger.UID, stranger.GID))
+
+			o := options(filepath.Join(root, "data"), oneMember)
+			o.ServiceOwner = &service
+			o.SetAside = "old"
+			mustRestore(t, newSnapshot(t), o)
+
+			if got := ownerOf(filepath.Join(root, "data/member/snap/db")); got != test.want {
+				t.Errorf("the db belongs to %+v, want %+v", got, test.want)
 			}
 		})
 	}

@@ -96,8 +96,17 @@ type Options struct {
 	SkipHashCheck bool // accept a db without a digest trailer, such as a copy from a data directory
 	BumpRevision  uint64
 	MarkCompacted bool
-	Owner         *Owner // defaults to the owner of the data directory
-	NoSync        bool   // skip every fsync; only for data that this process will remove
+	NoSync        bool // skip every fsync; only for data that this process will remove
+
+	// Owner, if not nil, gets the restored files. The restore fails if it cannot give them to that user.
+	//
+	// Without an Owner, a user other than root keeps the files. Root gives them to the owner of the data directory or of
+	// the old data in it, if the file system allows that.
+	Owner *Owner
+
+	// ServiceOwner is the user as which etcd runs on this host, or nil. Without an Owner, it gets the files that would
+	// otherwise stay with root.
+	ServiceOwner *Owner
 }
 
 // Result describes the restored member.

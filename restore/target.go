@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -29,9 +30,11 @@ const stagePrefix = ".etcdha-restore-"
 type target struct {
 	dataDir string
 	walDir  string // empty if the WAL is inside the member directory
-	owner   *Owner
 	noSync  bool
 	suffix  string // see [Options.SetAside]
+
+	owner           *Owner // nil if the files stay with the user of this process
+	isOwnerRequired bool   // the caller has named the owner
 
 	stage    string      // temporary directory inside dataDir
 	walStage string      // temporary directory next to walDir; empty if walDir is not set
@@ -42,18 +45,18 @@ type target struct {
 
 // openTarget checks that the destination directories are empty, and creates the staging directories.
 func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
-	t := &target{dataDir: o.DataDir, walDir: o.WALDir, owner: o.Owner, noSync: o.NoSync, suffix: o.SetAside}
+	t := &target{
+		dataDir: o.DataDir, walDir: o.WALDir, noSync: o.NoSync, suffix: o.SetAside,
+		owner: cmp.Or(o.Owner, defaultOwner(o)), isOwnerRequired: o.Owner != nil,
+	}
 	if err := t.check(in.Revision); err != nil {
 		return nil, err
 	}
 
-	if t.owner == nil {
-		t.owner = ownerOf(t.dataDir)
-	}
-	if uid := os.Getuid(); uid != 0 && t.owner.UID != uid {
+	if uid := os.Getuid(); t.isOwnerRequired && uid != 0 && t.owner.UID != uid {
 		return nil, fail.WithHint(fmt.Errorf("the restored files in %s must belong to uid %d, but only root can give files to another user",
 			t.dataDir, t.owner.UID),
-			"run as root, or set --owner to your own user")
+			"run as root, or omit --owner")
 	}
 
 	if err := t.makeDirs(); err != nil {
