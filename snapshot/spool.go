@@ -43,13 +43,19 @@ type Spool struct {
 const (
 	spoolHint = "choose a spool directory with more free space"
 	fileHint  = "choose a FILE in a directory with more free space"
+
+	unwritableSpoolHint = "choose a spool directory that exists and is writable; the default is the directory in TMPDIR, or /tmp"
 )
 
 // NewSpool creates an empty spool in dir, or in the temporary directory if dir is "".
 func NewSpool(dir string) (*Spool, error) {
 	f, err := atomicfile.Scratch(cmp.Or(dir, os.TempDir()))
 	if err != nil {
-		return nil, fail.WithHint(fmt.Errorf("make spool file: %w", err), spoolHint)
+		hint := unwritableSpoolHint
+		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+			hint = spoolHint
+		}
+		return nil, fail.WithHint(fmt.Errorf("make spool file: %w", err), "%s", hint)
 	}
 	return newSpool(f, spoolHint), nil
 }

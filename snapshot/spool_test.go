@@ -147,7 +147,7 @@ func TestContextEndsABlockedReader(t *testing.T) {
 
 func TestSpoolErrors(t *testing.T) {
 	if _, err := snapshot.NewSpool(t.TempDir() + "/missing"); err == nil || !strings.Contains(err.Error(),
-		"make spool file: ") || !strings.Contains(fail.Hint(err), "a spool directory with more free space") {
+		"make spool file: ") || !strings.Contains(fail.Hint(err), "exists and is writable") {
 		t.Errorf("spool in a missing directory: error %v, hint %q", err, fail.Hint(err))
 	}
 	s, _ := newSpool(t)
