@@ -85,7 +85,8 @@ disasters.md#by-hand disasters.md#certificates-that-ran-out hosts.md install.md 
 loadbalancer.md locks.md membership.md#new-addresses metrics.md openshift.md power-cut.md restore.md storage.md store-format.md talos.md
 apiserver.md#the-agent daemon-config.md external-etcd.md#upgrade first-steps.md kubespray.md#new-hosts recover-by-hand.md
 recover.md#consent recover.md#new-addresses restarts.md#limits restore.md#salvage storage.md#keys-of-the-cluster verification.md
-membership.md#a-removed-host-that-comes-back objects.md recover.md#new-hosts restore.md#restore-a-backup`
+membership.md#a-removed-host-that-comes-back objects.md recover.md#new-hosts restore.md#restore-a-backup
+certificates.md#limits disasters.md external-etcd.md init.md membership.md permissions.md recover.md salvage.md`
 
 func TestNamedPagesExist(t *testing.T) {
 	for target := range strings.FieldsSeq(namedByReleases) {
