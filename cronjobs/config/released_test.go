@@ -34,6 +34,8 @@ func TestReleasedConfiguration(t *testing.T) {
 		"released-init-7ea32ac5-directory.yaml": "released-init-7ea32ac5-directory-settings.txt",
 		"released-init-fd3e7400-bucket.yaml":    "released-init-fd3e7400-bucket-settings.txt",
 		"released-init-fd3e7400-directory.yaml": "released-init-fd3e7400-directory-settings.txt",
+		"released-init-17d524a1-bucket.yaml":    "released-init-17d524a1-bucket-settings.txt",
+		"released-init-17d524a1-directory.yaml": "released-init-17d524a1-directory-settings.txt",
 	} {
 		file := read(t, "testdata/"+name, world)
 		released.Check(t, "testdata/"+want, settings("", reflect.ValueOf(*file)))

@@ -62,6 +62,15 @@ var initializedBefore = map[string]initializedStore{
 		verified: [3]string{"5 keys, revision 8", "10 keys, revision 28", "16 revisions up to 44"},
 		earlier:  hashKV{3750714685, 9, -1}, newest: hashKV{1797816064, 44, -1},
 	},
+	"17d524a1": {
+		dir: storedBefore + "/initialized-17d524a1",
+		backups: []storedBackup{
+			{ID: "20270104T141536Z-r10-5d61", Kind: "ordinary", Revision: 10, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20270104T141602Z-r29-ad64", Kind: "ordinary", Revision: 29, Verification: passedReport, Rehearsal: passedReport},
+		},
+		verified: [3]string{"5 keys, revision 10", "12 keys, revision 29", "6 revisions up to 35"},
+		earlier:  hashKV{4103923456, 11, -1}, newest: hashKV{2074725892, 35, -1},
+	},
 }
 
 // This version lists, verifies, restores and prunes the stores that a released init has set up.
