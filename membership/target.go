@@ -1,11 +1,15 @@
 package membership
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"strings"
 	"unicode"
 
+	yamlnode "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -36,11 +40,15 @@ type TargetMember struct {
 //	  learner: false   # optional
 //	  ssh: admin@m1    # optional: for etcdha recover and --ssh
 //
-// It returns an error for unknown fields, duplicate names or URLs, and a target without a voter.
+// It returns an error for unknown fields, a second YAML document, duplicate names or URLs, and a target without a voter.
 // It also refuses more than one learner, because etcd allows only one.
 func ParseTarget(data []byte) (Target, error) {
 	var t Target
-	if err := yaml.UnmarshalStrict(data, &t); err != nil {
+	data, err := targetDocument(data)
+	if err == nil {
+		err = yaml.UnmarshalStrict(data, &t)
+	}
+	if err != nil {
 		return Target{}, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("read target: %w", err)),
 			"see docs/membership.md for an example file. Write each member's peer URLs as a list, as in [https://10.0.0.1:2380]")
 	}
@@ -52,6 +60,51 @@ func ParseTarget(data []byte) (Target, error) {
 	}
 
 	return t, t.check()
+}
+
+// targetDocument returns the only YAML document in data that is not empty, with its text values in quotes.
+func targetDocument(data []byte) ([]byte, error) {
+	var only *yamlnode.Node
+	for decoder := yamlnode.NewDecoder(bytes.NewReader(data)); ; {
+		document := new(yamlnode.Node)
+		err := decoder.Decode(document)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+
+		var content any
+		if err == nil {
+			err = document.Decode(&content) // finds duplicate keys, with their line numbers
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case content == nil:
+		case only != nil:
+			return nil, fmt.Errorf("a second YAML document begins in line %d, but all members must be in one list", document.Line)
+		default:
+			only = document
+		}
+	}
+
+	if only == nil {
+		return nil, nil
+	}
+	quoteText(only)
+	return yamlnode.Marshal(only)
+}
+
+// quoteText quotes the value of each field other than learner. YAML would otherwise turn the name 04 into 4, and no into false.
+func quoteText(n *yamlnode.Node) {
+	for i, child := range n.Content {
+		isValue := n.Kind == yamlnode.MappingNode && i%2 == 1
+		isSet := child.Kind == yamlnode.ScalarNode && child.ShortTag() != "!!null"
+		if isValue && isSet && !strings.EqualFold(n.Content[i-1].Value, "learner") {
+			child.Tag = "!!str"
+			child.Style = yamlnode.DoubleQuotedStyle
+		}
+		quoteText(child)
+	}
 }
 
 // Zones returns each member's zone by member name, for [ObserveOptions.Zones].

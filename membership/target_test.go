@@ -58,6 +58,7 @@ func TestTargetsThatNoClusterCanBe(t *testing.T) {
 			`read target: error unmarshaling JSON: while decoding JSON: json: unknown field "peerURL"`},
 		{"members:\n- {name: m1, name: m2, peerURLs: [https://h1:2380]}", "read target: "},
 		{"member: [", "read target: "},
+		{"members:\n" + m1 + "---\nmembers:\n" + m1, "read target: a second YAML document begins in line 3, but all members must be in one list"},
 	} {
 		text, want := c.text, c.want
 		_, err := membership.ParseTarget([]byte(text))
@@ -89,4 +90,18 @@ func FuzzParseTarget(f *testing.F) {
 			t.Errorf("%q: %v", text, err)
 		}
 	})
+}
+
+// A file is read as it is written, wherever its document stands, and whatever its names look like.
+func TestTargetAsPeopleSaveIt(t *testing.T) {
+	for _, name := range []string{"04", "0x1f", "1e3", "1.10", "no", "on", "2027-01-04", "1_000"} {
+		list := "members:\n- {name: " + name + ", peerUrls: [https://h1:2380], zone: " + name + ", learner: no, ssh: }\n"
+		for _, text := range []string{list, "---\n" + list + "---\n", "# members\n---\n---\n" + list + "...\n", list + "---\n# end\n"} {
+			got, err := membership.ParseTarget([]byte(text))
+			want := []membership.TargetMember{{Name: name, PeerURLs: []string{"https://h1:2380"}, Zone: name}}
+			if diff := cmp.Diff(want, got.Members); diff != "" || err != nil {
+				t.Errorf("%q: error %v, members (-want +got):\n%s", text, err, diff)
+			}
+		}
+	}
 }
