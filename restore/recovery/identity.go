@@ -9,8 +9,10 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -192,6 +194,37 @@ func (v *View) checkNoOtherCluster(s *source) error {
 		}
 	}
 	return nil
+}
+
+// checkTargetNamesMember refuses a --target that lists only new hosts while the cluster needs no restore. Such a file asks for
+// a copy of the cluster, but the recovery would add its hosts to the original.
+func (v *View) checkTargetNamesMember(s *source) error {
+	if len(v.Target) == 0 || !s.canUseOwnData() {
+		return nil
+	}
+
+	hasMemberAddress := slices.ContainsFunc(v.Target, func(m membership.TargetMember) bool {
+		return lists(s.state.Members, dbfile.Member{PeerURLs: m.PeerURLs})
+	})
+	// The host of a member may have a new address, or the member's peer URL may be localhost.
+	hasMemberHost := slices.ContainsFunc(v.Hosts, func(h *Host) bool {
+		_, isListed := h.memberIn(s.state.Members)
+		return v.targetOf(h) != nil && (isListed || slices.Contains(s.hosts, h))
+	})
+	if hasMemberAddress || hasMemberHost {
+		return nil
+	}
+
+	state := "still serves"
+	if s.mode == modeStart {
+		state = "still has its data"
+	}
+	return fail.WithHint(fail.Unsafef("--target names no member of the cluster, which %s. The recovery would add the new hosts "+
+		"to that cluster, and not make a copy:\n  %s", state, s.state.identity()),
+		"to try a backup beside the cluster: etcdha restore rehearse latest\n"+
+			"for a copy, restore on hosts that cannot reach the cluster: docs/restore.md#restore-on-a-new-host\n"+
+			"to repair the cluster, omit --target; to move it to the new hosts afterwards: %s",
+		advice.Hosts.Line(advice.Change{Verb: "apply --target", Names: []string{"FILE"}}))
 }
 
 // checkRebuiltCAs refuses to restore onto hosts that got new CAs in a rebuild, if the backup has the old CAs. All other

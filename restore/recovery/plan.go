@@ -43,6 +43,9 @@ func (v *View) Next() (*Step, error) {
 	if err := v.checkOneGroup(&s); err != nil {
 		return nil, err
 	}
+	if err := v.checkTargetNamesMember(&s); err != nil {
+		return nil, err
+	}
 
 	if v.Rollback.isPending(&s) {
 		return v.rollBack(&s)
