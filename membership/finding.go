@@ -78,6 +78,11 @@ func SortFindings(found []Finding) {
 func findQuorum(o *Observation) []Finding {
 	count := o.Reported().Count()
 	switch {
+	case o.IsBusy():
+		return []Finding{{Severity: Critical, Code: finding.QuorumLost,
+			Text: "a majority of the voters follows a leader, but the cluster does not answer in time",
+			Remedy: "etcd may be busy, as with a large deletion, or its disk may be slow. Restore nothing; " +
+				"wait a minute, and look again: etcdha member status\n" + o.logAdvice()}}
 	case !o.HasQuorum:
 		return append(noLeaderYet(o), quorumLost(o)...)
 	case o.hasConflictingData():

@@ -11,13 +11,13 @@ import (
 // hasConflictingData reports whether any responding server belongs to another cluster or has a different history. Any
 // of the servers may hold the correct data, so other remedies are withheld until the conflict is resolved.
 func (o *Observation) hasConflictingData() bool {
-	return o.Conflict != "" || len(o.Foreign)+len(o.diverged) > 0
+	return o.Conflict != "" || len(o.Foreign) > 0 || o.HasDiverged()
 }
 
 // HasDiverged reports whether the members' revisions show that their data differs. The data differs if a member has
 // applied the leader's whole raft log, but its revision is still lower than a revision that another member reported
 // earlier. Concurrent writes raise the revision and can hide a small gap. To compare the data itself, use [AgreeHash].
-func (o *Observation) HasDiverged() bool { return len(o.diverged) > 0 }
+func (o *Observation) HasDiverged() bool { return o.diverged != nil }
 
 // Revision returns the leader's revision. It returns 0 if the revision is unknown, if quorum is lost, or if members
 // have different data.
@@ -37,14 +37,17 @@ func (o *Observation) stopAdvice() string { return "on its host: " + o.commands.
 // findForeignServers returns findings for servers that belong to another cluster, have a different history, or run
 // although they were removed.
 func findForeignServers(o *Observation) []Finding {
-	found := slices.Clone(o.diverged)
+	var found []Finding
+	if o.HasDiverged() {
+		found = append(found, o.divergedFinding())
+	}
 
 	if o.Conflict != "" {
 		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
 			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopAdvice()}
 		if m := o.find(hasForeignServer); m != nil {
 			f.Member = m.Label()
-			f.Remedy = o.bootstrappedRemedy(m)
+			f.Remedy = o.rebuildRemedy(m)
 		} else if o.isSplit {
 			f.Remedy = splitRemedy
 		}
@@ -89,15 +92,19 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 	})
 	if m != nil && f.Revision < newest.Revision {
 		found.Member = m.Label()
-		found.Remedy = o.bootstrappedRemedy(m)
+		found.Remedy = o.rebuildRemedy(m)
 		found.Text = m.Label() + " has bootstrapped a cluster of its own: " + found.Text
 	}
 
 	return found
 }
 
-// bootstrappedRemedy returns the remedy for a member that has bootstrapped its own cluster.
-func (o *Observation) bootstrappedRemedy(m *Member) string {
+// rebuildRemedy returns the remedy for a member that runs with other data than the cluster's.
+func (o *Observation) rebuildRemedy(m *Member) string {
+	if o.commands.InPods() {
+		return "replace " + m.Label()
+	}
+
 	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopAdvice())
 	if o.HasQuorum {
 		// The user must move the data aside by hand, because etcdha's --ssh mode refuses a host with another cluster's

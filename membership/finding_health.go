@@ -72,6 +72,21 @@ func (o *Observation) isNamedLeader(m *Member) bool {
 	return o.HasQuorum && o.has(func(other *Member) bool { return other.Status != nil && other.Status.Leader == m.ID })
 }
 
+// IsBusy reports whether a majority of the voters follows a leader, although the cluster did not answer a linearizable
+// request in time. etcd answers no such request while it applies a large deletion. A leader that has lost its quorum steps
+// down within seconds, so a cluster that stays busy still has its quorum.
+func (o *Observation) IsBusy() bool {
+	if o.HasQuorum || o.hasConflictingData() {
+		return false
+	}
+
+	majority := quorum.Majority(o.count(func(m *Member) bool { return !m.Learner }))
+	return o.has(func(leader *Member) bool {
+		follows := func(m *Member) bool { return !m.Learner && m.Status != nil && m.Status.Leader == leader.ID }
+		return follows(leader) && o.count(follows) >= majority
+	})
+}
+
 // Summary describes in one line how many failures the cluster tolerates. Without a reachable leader, no member is
 // considered healthy, so Summary counts the responding voters instead.
 func (o *Observation) Summary() string {
@@ -100,6 +115,8 @@ func (o *Observation) Summary() string {
 		return voters + "the cluster has quorum, but too few members look healthy from this host"
 	case o.HasQuorum:
 		return voters + "the cluster has quorum, but the leader is unreachable from this host"
+	case o.IsBusy():
+		return voters + "the cluster has a leader, but does not answer in time"
 	case missing > 1:
 		return voters + fmt.Sprintf("quorum is lost, %d more have to come back", missing)
 	case missing == 1:

@@ -102,6 +102,10 @@ func downFinding(o *Observation, m *Member) Finding {
 // downRemedy returns the remedy for a member that is down while the cluster has quorum. If the number of voters is
 // even, it advises removing a lost member instead of replacing it.
 func (o *Observation) downRemedy(m *Member) string {
+	if o.commands.InPods() {
+		return o.commands.MemberHint()
+	}
+
 	lost := "replace it: " + o.layoutOf(m.Name).ReplaceLost(m.Label())
 	if m.Learner || o.Reported().Count().Voters%2 == 0 {
 		lost = "remove it: " + o.layoutOf(m.Name).RemoveLost(m.Label())

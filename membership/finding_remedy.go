@@ -1,12 +1,15 @@
 package membership
 
-import "github.com/etcdha/etcdha/internal/node/installer"
+import (
+	"github.com/etcdha/etcdha/internal/finding"
+	"github.com/etcdha/etcdha/internal/node/installer"
+)
 
 // WithCommands returns a copy of the observation whose findings advise an installer's commands instead of etcdha's, for
-// example when k3s runs etcd. The copy shares its members with o.
+// example when k3s runs etcd. Members in pods keep their own advice. The copy shares its members with o.
 func (o *Observation) WithCommands(commands installer.Commands) *Observation {
 	own := *o
-	own.commands = commands
+	own.commands = commands.For(o.peerURLs()...)
 	return &own
 }
 
@@ -41,6 +44,10 @@ func (o *Observation) postponeWithoutQuorum(f *Finding) {
 // leaveToInstaller adapts f's remedy to a cluster that an installer such as k3s manages. If the remedy needs a membership
 // change that only the installer may make, the remedy is replaced.
 func (o *Observation) leaveToInstaller(f *Finding) {
+	if f.Code == finding.QuorumLost && o.IsBusy() { // the remedy is to wait
+		return
+	}
+
 	if remedy := o.commands.Remedy(f.Code, f.Remedy); remedy != f.Remedy {
 		f.setAdvice(remedy)
 	}

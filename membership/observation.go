@@ -63,7 +63,7 @@ type Observation struct {
 	nextLeader        []string // peer URLs of the next leader in the plan that the user has seen
 	promotesOnOldEtcd bool     // see [Executor.PromotesOnOldEtcd]
 
-	diverged   []Finding              // findings about members with different histories
+	diverged   *divergence            // nil unless the revisions show that members have different data
 	endpoints  map[quorum.ID][]string // all endpoints at which each member answered
 	localOnly  bool                   // only the local member can be queried; see observe_loopback.go
 	comparison *hashComparison        // nil if the members' hashes were not compared
@@ -95,6 +95,14 @@ func (o *Observation) Listed() []*Member {
 		}
 	}
 	return members
+}
+
+// peerURLs returns the peer URLs of all listed members.
+func (o *Observation) peerURLs() (urls []string) {
+	for _, m := range o.Listed() {
+		urls = append(urls, m.PeerURLs...)
+	}
+	return urls
 }
 
 // Alarmed reports whether any member has an alarm of this type.

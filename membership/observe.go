@@ -82,6 +82,7 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 	l.excludeBootstrapped()
 
 	newest := l.newestRevision()
+	earlier := l.revisions()
 	list, linearizable := l.chooseList(ctx)
 	if list == nil {
 		var errs []error
@@ -112,13 +113,14 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 
 	o.Alarms = l.alarms(o.Leader, list)
 	if !o.Alarmed(Corrupt) { // during a CORRUPT alarm, hashes are compared instead of revisions
-		o.diverged = l.findDiverged(ctx, newest)
+		o.diverged = l.findDivergence(ctx, list, earlier)
 	}
 
 	for _, listed := range list.Members {
 		o.Members = append(o.Members, l.member(listed, o))
 	}
 	l.addGhosts(o)
+	o.commands = o.commands.For(o.peerURLs()...)
 
 	// Add the details that need further requests.
 	l.readKeys(ctx, o)

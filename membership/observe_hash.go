@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -73,8 +74,35 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 		return nil, fmt.Errorf("compare hashes: %w", first)
 	}
 
+	bypassCache(ctx, r, hashes)
+
 	o.comparison.classify(o, hashes)
 	return append(o.compareHashes(hashes), found...), nil
+}
+
+// bypassCache replaces the hashes that members have taken from their cache, if that makes them incomparable.
+//
+// Asked for exactly the revision of a compaction, etcd returns the hash that it computed before that compaction, unless it
+// has restarted since. A cluster stays at such a revision if nothing is written after a compaction, or after a restore that
+// raised the revision. The revision 0 bypasses the cache.
+func bypassCache(ctx context.Context, r Reader, hashes map[Hash][]*Member) {
+	all := slices.Collect(maps.Keys(hashes))
+	if !slices.ContainsFunc(all, func(h Hash) bool { return h.CompactRevision == h.Revision }) {
+		return
+	}
+
+	for _, cached := range slices.DeleteFunc(all, func(h Hash) bool { return h.CompactRevision == h.Revision }) {
+		members := hashes[cached]
+		delete(hashes, cached)
+
+		for _, m := range members {
+			h, err := r.Hash(ctx, m.Endpoint, 0)
+			if err != nil || h.Revision != cached.Revision {
+				h = cached
+			}
+			hashes[h] = append(hashes[h], m)
+		}
+	}
 }
 
 // mayStillHash reports whether a member may still be computing its hash although the request has failed.

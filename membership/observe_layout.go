@@ -107,7 +107,7 @@ func (o *Observation) Layout() advice.Layout {
 	switch {
 	case o.has(func(m *Member) bool { return o.isNode(m.Name) }):
 		return advice.Nodes
-	case isLocal, sharesHost:
+	case isLocal, sharesHost, o.commands.InPods():
 		return advice.ByHand
 	}
 	return advice.Hosts

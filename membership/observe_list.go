@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // chooseList returns the current member list. It reads the linearizable list through each voter, and prefers the
@@ -96,41 +93,6 @@ func (l *observer) newestRevision() (newest answer) {
 		}
 	}
 	return newest
-}
-
-// findDiverged returns a finding if a member has applied the whole raft log, but its revision is lower than a revision
-// that another member reported earlier.
-//
-// This can happen after a restore that keeps the old cluster and member ids. An etcd that starts with its old flags and an
-// empty disk then joins without the restored data. etcd does not detect this, because both the restored members and the
-// empty member begin with a new raft log.
-func (l *observer) findDiverged(ctx context.Context, before answer) []Finding {
-	lacks := func(a *answer) bool {
-		return a.caughtUp && a.status != nil && a.status.Revision < before.status.Revision
-	}
-
-	var lack []string
-	for _, a := range l.answers {
-		if lacks(a) {
-			// Read the status again to confirm the gap. When etcd builds a status, it reads its revision first and its
-			// raft index later. If it applies entries in between, the revision looks too low for the index.
-			l.refresh(ctx, a)
-		}
-		if lacks(a) {
-			lack = append(lack, fmt.Sprintf("%s has revision %d", a.endpoint, a.status.Revision))
-		}
-	}
-	if len(lack) == 0 {
-		return nil
-	}
-
-	return []Finding{{Severity: Critical, Code: finding.HistoriesDiffer,
-		Text: fmt.Sprintf("members have different data: %s had reached revision %d, but %s", before.endpoint, before.status.Revision,
-			strings.Join(lack, ", ")),
-		Remedy: "1. back up the member with the newest revision: etcdha snapshot save FILE --emergency " +
-			"--endpoints=" + before.endpoint + "\n" +
-			"2. if a majority has that revision, stop the other members and replace them\n3. if no majority has it, stop every " +
-			"kube-apiserver and every etcd, and restore FILE on each host: etcdha restore --help"}}
 }
 
 // hasNewerLog reports whether a has a newer raft log than b.

@@ -133,7 +133,7 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 var hostSetup = sync.OnceValue(func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 
 func (w *Worker) remedies() status.Remedies {
-	commands := hostSetup().CommandsFor(w.id.Load())
+	commands := hostSetup().CommandsFor(w.id.Load()).For(w.cluster.Endpoints...)
 	remedies := status.Remedies{Renew: commands.Renewal()}
 
 	switch {

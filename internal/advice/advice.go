@@ -14,7 +14,7 @@ type Layout int
 const (
 	Hosts  Layout = iota // each member has its own host, which etcdha manages with --ssh
 	Nodes                // each member runs on a kubeadm control-plane node, and is added and removed with that node
-	ByHand               // the user starts and stops each etcd, for example because members share a host
+	ByHand               // the user starts and stops each etcd, for example because members share a host or run in pods
 )
 
 // OfHost returns the layout of a member that has a host of its own.

@@ -107,7 +107,7 @@ func Explain(endpoint string, err error) error {
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate " + p.text, err}, "%s", p.hint)
 	}
 	if strings.Contains(text, "expired certificate") {
-		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().RenewExpired())
+		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().For(endpoint).RenewExpired())
 	}
 
 	for _, e := range explanations {

@@ -40,6 +40,17 @@ func (c Commands) IsManaged() bool { return c.manager != nil }
 // Recover returns advice on recovering members that are down.
 func (c Commands) Recover() string { return cmp.Or(c.recovery, c.manager.RecoverHint()) }
 
+// MemberHint returns the remedy for a member that is down. An installer must run etcd; see [Commands.IsManaged].
+func (c Commands) MemberHint() string { return c.manager.MemberHint() }
+
+// RestorePage returns the page of the manual that explains how to restore all members from one snapshot.
+func (c Commands) RestorePage() string {
+	if c.IsManaged() {
+		return c.manager.Page
+	}
+	return "docs/restore.md"
+}
+
 // NoQuorum returns the hint for a command that was refused because the cluster has no quorum.
 func (c Commands) NoQuorum() string {
 	return "to see which members are down: etcdha member status\n" + advice.StartMajority + "\notherwise, " + QuorumHint(c.Recover())
@@ -126,12 +137,26 @@ func (c Commands) Remedy(code, usual string) string {
 	switch code {
 	case finding.QuorumLost:
 		return advice.StartMajority + "\notherwise, " + QuorumHint(i.RecoverHint())
+	case finding.AlarmCorrupt, finding.HashDiffers, finding.HistoriesDiffer, finding.TwoClusters, finding.OtherCluster:
+		if c.InPods() {
+			return usual + "\n" + i.Members
+		}
+		return usual + leavesMembers + i.Members
+	}
+
+	if c.InPods() { // etcdha can change these members, so the usual advice holds
+		return usual
+	}
+
+	switch code {
 	case finding.QuorumAtLimit, finding.MemberDown, finding.NeverStarted:
 		return i.MemberHint()
 	case finding.EvenVoters, finding.LearnerReady:
 		return i.Members
-	case finding.AlarmCorrupt, finding.HashDiffers, finding.TwoClusters, finding.OtherCluster, finding.ZoneQuorum:
-		usual += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
+	case finding.ZoneQuorum:
+		return usual + leavesMembers + i.Members
 	}
 	return usual
 }
+
+const leavesMembers = "\netcdha does not replace or remove members in this kind of cluster; "

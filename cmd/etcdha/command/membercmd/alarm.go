@@ -14,7 +14,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -121,7 +120,7 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	}
 	defer m.Client.Close()
 
-	seen, leader, err := m.ObserveLeader(ctx)
+	seen, leader, err := m.ObserveLeader(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -193,7 +192,7 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 	}
 
 	if isFull {
-		remedy := "unless you have just done so: " + etcdflags.OfHost("/").CommandsFor(seen.ClusterID).NearQuota()
+		remedy := "unless you have just done so: " + option.CommandsFor(seen).NearQuota()
 		console.PrintIndented(console.Unheld(c.Stderr), "      ", option.AddTypedFlags(c, remedy))
 	}
 	return isFull

@@ -59,7 +59,7 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
 
-	seen, leader, err := m.ObserveLeader(ctx)
+	seen, leader, err := m.ObserveLeader(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	}
 	defer m.Client.Close()
 
-	seen, _, err := m.ObserveLeader(ctx)
+	seen, _, err := m.ObserveLeader(ctx, c)
 	if err != nil {
 		return err
 	}

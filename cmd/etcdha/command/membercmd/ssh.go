@@ -193,7 +193,7 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 		return err
 	}
 
-	seen, _, err := m.ObserveLeader(ctx)
+	seen, _, err := m.ObserveLeader(ctx, ch.Call)
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	if hint := unfinished.OutageHint(work); err != nil && hint != "" {
 		return fail.ReplaceHint(err, "%s", hint)
 	} else if err != nil {
-		return option.WithRecoveryOrder(err)
+		return option.WithRecoveryOrder(err, m.Endpoints)
 	}
 
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
@@ -118,7 +118,10 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		return err
 	}
 
-	if !seen.HasQuorum {
+	switch {
+	case seen.IsBusy():
+		return errors.Join(option.ErrBusy, hashErr)
+	case !seen.HasQuorum:
 		return errors.Join(errors.New("quorum is lost"), hashErr)
 	}
 	return hashErr

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -100,7 +99,7 @@ func findLost(ctx context.Context, m *option.Cluster, o *membership.Observation,
 	}
 
 	if lost := clusterstatus.FindLost(&seen, before); lost != nil {
-		remedies := clusterstatus.Remedies{Recover: etcdflags.OfHost("/").ManagerOf(o.ClusterID).RecoverHint()}
+		remedies := clusterstatus.Remedies{Recover: option.CommandsFor(o).Recover()}
 		return []membership.Finding{{Severity: membership.Critical, Code: finding.DataLost, Text: lost.String(), Remedy: remedies.Lost()}}
 	}
 	return nil

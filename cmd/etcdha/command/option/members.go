@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -135,9 +136,36 @@ func (m *Cluster) Observe(ctx context.Context) (*membership.Observation, error) 
 	return o, err
 }
 
-// ObserveLeader is like [Cluster.Observe], and also returns the leader. It fails if the cluster has no quorum.
-func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *membership.Member, error) {
+// ErrBusy means that the cluster has a leader, but does not answer in time. See [membership.Observation.IsBusy].
+var ErrBusy = errors.New("etcd has a leader, but does not answer in time")
+
+// observeWhenIdle is like [Cluster.Observe], but waits up to [membership.DefaultWait] while the cluster is busy.
+func (m *Cluster) observeWhenIdle(ctx context.Context, c *cmdline.Call) (*membership.Observation, error) {
+	deadline := cmdline.Now().Add(membership.DefaultWait)
+	stages := c.NewStages()
+
 	seen, err := m.Observe(ctx)
+	for isBusy := err == nil && seen.IsBusy(); isBusy; {
+		if cmdline.Now().After(deadline) {
+			return nil, fail.WithHint(ErrBusy, "check the load and the disks of its hosts, and repeat the command")
+		}
+
+		stages.Waiting(ErrBusy.Error() + "; it may be busy with a large deletion")
+		if err := cmdline.Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+
+		// A busy member may also miss the limit for its status.
+		seen, err = m.Observe(ctx)
+		isBusy = etcdclient.IsTimeout(err) || err == nil && seen.IsBusy()
+	}
+	return seen, err
+}
+
+// ObserveLeader is like [Cluster.Observe], and also returns the leader. It waits while the cluster is busy, and fails if the
+// cluster has no quorum.
+func (m *Cluster) ObserveLeader(ctx context.Context, c *cmdline.Call) (*membership.Observation, *membership.Member, error) {
+	seen, err := m.observeWhenIdle(ctx, c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -145,13 +173,18 @@ func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *
 	leader := seen.Member(seen.Leader)
 	switch {
 	case !seen.HasQuorum:
-		hint := etcdflags.OfHost("/").CommandsFor(seen.ClusterID).NoQuorum()
+		hint := CommandsFor(seen).NoQuorum()
 		return nil, nil, fail.WithHint(errors.New("quorum is lost, so the cluster cannot be changed"), "%s", hint)
 	case leader == nil || leader.Status == nil:
 		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
 			"run this command on the leader's host; to find the leader, run: etcdha member status")
 	}
 	return seen, leader, nil
+}
+
+// CommandsFor returns the commands to suggest for an observed cluster.
+func CommandsFor(seen *membership.Observation) installer.Commands {
+	return etcdflags.OfHost("/").CommandsFor(seen.ClusterID).For(seen.Members[0].PeerURLs...)
 }
 
 // ObserveOptions returns the options with which [Cluster.Observe] looks at the cluster.
@@ -200,16 +233,20 @@ To recover manually, follow this order (docs/disasters.md#by-hand):
 3. only if a majority will never start: etcdha restore salvage DIR... with all remaining data directories
 4. only if no data directory is left: etcdha restore now --kubernetes`
 
-// WithRecoveryOrder adds the recovery steps to an error's hint if etcd is down at every endpoint. A member that only
+// WithRecoveryOrder adds the recovery steps to an error's hint if etcd is down at all of the endpoints. A member that only
 // rejects a password or a certificate needs no recovery.
-func WithRecoveryOrder(err error) error {
-	if !etcdclient.Down(err) {
+func WithRecoveryOrder(err error, endpoints []string) error {
+	commands := etcdflags.OfHost("/").CommandsFor(0).For(endpoints...)
+
+	// The name of a pod that does not run cannot be resolved, so any other error counts for pods.
+	isDown := etcdclient.Down(err) || commands.InPods() && !etcdclient.IsRejected(err)
+	if !isDown {
 		return err
 	}
 
 	order := orderOfRecovery
-	if i := etcdflags.OfHost("/").ManagerOf(0); i != nil {
-		order = i.MemberHint() + "\nif a majority will never start, " + i.RecoverHint()
+	if commands.IsManaged() {
+		order = commands.MemberHint() + "\nif a majority will never start, " + commands.Recover()
 	}
 	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+order, "\n"))
 }

@@ -49,7 +49,7 @@ func hintOfCommand(t *testing.T, endpoint string, failure error) string {
 		if failure != nil {
 			return failure
 		}
-		return WithRecoveryOrder(config.Answers(ctx, endpoint))
+		return WithRecoveryOrder(config.Answers(ctx, endpoint), config.Endpoints)
 	}
 
 	o := new(Connection)

@@ -118,7 +118,7 @@ func observeRestored(ctx context.Context, config etcdclient.Config) (*check.Clus
 
 	seen, err := m.Observe(ctx)
 	if err != nil {
-		return nil, option.WithRecoveryOrder(err)
+		return nil, option.WithRecoveryOrder(err, m.Endpoints)
 	}
 	return check.ReadCluster(ctx, config, seen)
 }

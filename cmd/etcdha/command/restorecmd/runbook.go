@@ -148,7 +148,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 
 	seen, err := m.Observe(ctx)
 	if err != nil {
-		return nil, option.WithRecoveryOrder(err)
+		return nil, option.WithRecoveryOrder(err, m.Endpoints)
 	}
 	if !seen.HasQuorum {
 		return nil, fail.WithHint(errors.New("cannot generate the runbook: the cluster has no quorum"),

@@ -1,0 +1,35 @@
+package installer
+
+import (
+	"regexp"
+	"slices"
+)
+
+const statefulSetPage = "docs/statefulset.md"
+
+// statefulSet stands for Kubernetes when it runs the members as pods. It is not in [Table], because the members' names reveal
+// it, and no file on this host does.
+var statefulSet = &Installer{
+	Name: "a StatefulSet", Page: statefulSetPage, RunsEtcd: true,
+
+	Log:       "kubectl logs POD",
+	Members:   "if a pod has lost its volume, or has the wrong data: " + statefulSetPage + "#replace-a-pod-that-has-lost-its-volume",
+	Configure: "change the flags of etcd in its StatefulSet or chart",
+	Renew:     "renew the certificates in their Secret, then run: kubectl rollout restart statefulset NAME",
+}
+
+// serviceName matches a URL whose host is a name of cluster DNS. A pod of a StatefulSet is POD.SERVICE.NAMESPACE.svc, followed
+// by the cluster's domain or by nothing. See "DNS for Services and Pods" in the documentation of Kubernetes.
+var serviceName = regexp.MustCompile(`\.svc(\.cluster\.local)?\.?(:|/|$)|^(\w+://)?([^./]+\.){3}svc\.`)
+
+// For returns the commands for the members at the given client or peer URLs. The result is c, unless the members run in
+// pods. Neither ssh nor the installer of this host can reach such members.
+func (c Commands) For(urls ...string) Commands {
+	if slices.ContainsFunc(urls, serviceName.MatchString) {
+		return statefulSet.Commands()
+	}
+	return c
+}
+
+// InPods reports whether the members run in the pods of a StatefulSet.
+func (c Commands) InPods() bool { return c.manager == statefulSet }
