@@ -25,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -236,7 +237,8 @@ func (o Options) sync(f *os.File) error {
 }
 
 // StartFlags returns the flags that start etcd on the restored data: one list for each member, sorted by member name. It
-// assumes that all hosts use the same directories. Other flags, such as the certificate flags, need not change.
+// assumes that all hosts use the same directories, except where a path has the name or the address of the member. Other flags,
+// such as the certificate flags, need not change.
 //
 // The flags include --initial-cluster-state=existing as a safeguard. etcd ignores this flag if it finds data. But if the
 // data were missing, the value "new" would let etcd start with the right ids and an empty db.
@@ -249,8 +251,9 @@ func StartFlags(o Options) ([][]string, error) {
 	var all [][]string
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		urls := members[name].StringSlice()
-		dataDir := o.DataDir
-		if dataDir == "" || dataDir == o.Name+".etcd" {
+		renaming := etcdflags.BetweenMembers(o.Name, o.PeerURLs, name, urls)
+		dataDir := renaming.Path(o.DataDir)
+		if o.DataDir == "" || o.DataDir == o.Name+".etcd" {
 			dataDir = name + ".etcd"
 		}
 		if dataDir, err = filepath.Abs(dataDir); err != nil {
@@ -267,7 +270,7 @@ func StartFlags(o Options) ([][]string, error) {
 			"--listen-peer-urls=" + listenURLs(members[name]),
 		}
 		if o.WALDir != "" {
-			flags = append(flags, "--wal-dir="+o.WALDir)
+			flags = append(flags, "--wal-dir="+renaming.Path(o.WALDir))
 		}
 		all = append(all, flags)
 	}

@@ -111,7 +111,7 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer, "--initial-advertise-peer-urls="+peer, "--data-dir=etcd")
-	if !strings.Contains(out, "reuse the old units and manifests if their --data-dir is "+filepath.Join(dir,
+	if !strings.Contains(out, "keep its settings if its --data-dir is "+filepath.Join(dir,
 		"etcd")) || strings.Contains(out, "--initial-cluster-state") {
 		t.Errorf("the restore prints:\n%s", out)
 	}

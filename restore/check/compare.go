@@ -1,5 +1,5 @@
 // Package check compares a restored cluster with the snapshot that it was restored from. It only reads, and allows for
-// what was written since the restore.
+// what was written since the restore. [Snapshot.Verify] judges a restore by hand.
 //
 // This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package check
@@ -14,7 +14,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Compare compares the snapshot with the cluster that was restored from it. It allows for writes since the restore.
+// Compare compares only the numbers of the snapshot with those of the cluster. It is for the end of a recovery, whose data may
+// come from the members' disks and be newer than the snapshot.
 func (s *Snapshot) Compare(cluster *Cluster) snapshot.Checks {
 	checks := snapshot.Checks{s.compareVoters(cluster.Members)}
 	if cluster.revision == 0 {
@@ -74,11 +75,16 @@ func (s *Snapshot) compareRevision(revision int64) snapshot.Check {
 	return check
 }
 
+// countKeys reports the number of keys in the cluster and in the snapshot, and the number of writes between them.
+func (s *Snapshot) countKeys(cluster *Cluster, writes int64) snapshot.Check {
+	return snapshot.Check{Name: "keys", Verdict: snapshot.Match,
+		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", cluster.keys, s.keys, writes)}
+}
+
 // compareKeys compares the number of keys. Each write since the restore may have added or removed a key.
 func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
 	writes := max(0, cluster.revision-s.revision) % restore.KubernetesBump
-	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match,
-		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", cluster.keys, s.keys, writes)}
+	check := s.countKeys(cluster, writes)
 
 	// A restore that raises (bumps) the revision leaves one marker record without a key in the db. The snapshot's key
 	// count includes such a record, so allow for one missing key.

@@ -3,82 +3,157 @@ package check
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"slices"
 	"strconv"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // Snapshot holds the properties of a snapshot that are compared with the restored cluster.
 type Snapshot struct {
-	revision int64
-	highest  int64 // the highest revision that the cluster is known to have had, or 0 if unknown
-	keys     int64
-	leases   *int // nil if unknown
-	voters   []string
+	revision   int64
+	lastRecord int64 // the revision of the newest record, which a restore raises; a compaction can leave it below revision
+	highest    int64 // the highest revision that the cluster is known to have had, or 0 if unknown
+	keys       int64
+	leases     *int // nil if unknown
+	voters     []string
+
+	memberIDs  []uint64
+	raftTerm   uint64
+	indexAhead int64 // the raft index minus the revision, at the time of the snapshot
+
+	digests []uint64 // the sorted digests of the live records; see [digestOf]
+	unread  error    // why only the manifest of a backup is known, or nil
 
 	Kubernetes bool
 	Storage    string // the db's storage version
 }
 
-// ReadSnapshot reads the properties of a snapshot. For a backup, it uses the manifest. Any other source is read and
-// verified in spoolDir.
+// ReadSnapshot reads and verifies a snapshot in spoolDir, for [Snapshot.Verify]. It keeps 8 bytes for each key. If a backup
+// cannot be read, for example without its key, ReadSnapshot falls back to the manifest.
 func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Snapshot, error) {
-	if !src.IsBackup() {
-		opened, err := src.Verify(ctx, spoolDir)
-		if err != nil {
-			return nil, err
-		}
-		defer opened.Close()
-		if err := opened.Readable(); err != nil {
-			return nil, err
-		}
+	opened, err := src.Verify(ctx, spoolDir)
+	if err != nil {
+		return nil, err
+	}
+	defer opened.Close()
 
-		r := opened.Report
-		var highest int64
-		if src.Backup != nil {
-			if highest, err = src.HighestRevision(ctx); err != nil {
-				return nil, err
-			}
-		}
-
-		return &Snapshot{
-			revision: r.CurrentRevision(), highest: highest, keys: r.TotalKeys, leases: &r.Leases, voters: votersOf(r),
-			Kubernetes: r.Values.HasKubernetes(), Storage: r.StorageVersion,
-		}, nil
+	var s *Snapshot
+	switch unread := opened.Readable(); {
+	case unread == nil:
+		s, err = fromDB(ctx, opened)
+	case src.IsBackup():
+		s = fromManifest(src.Backup)
+		s.unread = unread
+	default:
+		err = unread
+	}
+	if err != nil || src.Backup == nil {
+		return s, err
 	}
 
-	b := src.Backup
-	highest, err := src.HighestRevision(ctx)
-	s := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
-	s.voters = votersOfBackup(ctx, src, spoolDir)
-	s.Storage = b.StorageVersion
+	// The raft index is that of the backup, even if changes were replayed onto it.
+	s.indexAhead = int64(src.Backup.RaftIndex) - src.Backup.Period().Last
+	s.highest, err = src.HighestRevision(ctx)
 	return s, err
 }
 
-// votersOfBackup returns the names of the voters in a backup. It normally takes them from the backup's manifest, and reads
-// the db only if the manifest may confuse voters and learners. The db may be unreadable, for example without the
-// decryption key. The result then also includes the members that may be either voters or learners.
-func votersOfBackup(ctx context.Context, src *source.Source, spoolDir string) (names []string) {
-	inDoubt := src.Backup.MayHaveWrongRoles()
-	if inDoubt {
-		if opened, err := src.Verify(ctx, spoolDir); err == nil {
-			defer opened.Close()
-			if opened.Readable() == nil {
-				return votersOf(opened.Report)
-			}
+// ReadSummary is like [ReadSnapshot], but reads only what [Snapshot.Compare] needs. For a backup, that is the manifest, unless
+// it may confuse voters and learners.
+func ReadSummary(ctx context.Context, src *source.Source, spoolDir string) (s *Snapshot, err error) {
+	if !src.IsBackup() {
+		return ReadSnapshot(ctx, src, spoolDir)
+	}
+
+	if src.Backup.MayHaveWrongRoles() {
+		if s, err := ReadSnapshot(ctx, src, spoolDir); err == nil {
+			return s, nil
 		}
 	}
 
-	for _, m := range src.Backup.Members {
+	s = fromManifest(src.Backup)
+	s.highest, err = src.HighestRevision(ctx)
+	return s, err
+}
+
+func fromDB(ctx context.Context, opened *source.Opened) (*Snapshot, error) {
+	r := opened.Report
+	s := &Snapshot{
+		revision: r.CurrentRevision(), lastRecord: r.Revision, leases: &r.Leases, voters: votersOf(r),
+		memberIDs: idsOf(r.Members), raftTerm: r.RaftTerm,
+		indexAhead: int64(r.RaftIndex) - max(r.CurrentRevision(), opened.RolledBackFrom),
+		Kubernetes: r.Values.HasKubernetes(), Storage: r.StorageVersion,
+	}
+
+	s.digests = make([]uint64, 0, r.TotalKeys)
+	err := opened.DB.ForEachLive(ctx, func(record dbfile.Record) error {
+		if !isBump(record) {
+			s.digests = append(s.digests, digestOf(record))
+		}
+		return nil
+	})
+
+	slices.Sort(s.digests)
+	s.keys = int64(len(s.digests))
+	return s, err
+}
+
+// fromManifest returns what the manifest of a backup says. If the manifest may confuse voters and learners, the voters also
+// include the members that may be either.
+func fromManifest(b *snapshot.Backup) *Snapshot {
+	s := &Snapshot{
+		revision: b.Period().Last, lastRecord: b.Revision, keys: b.TotalKeys, leases: b.Leases, raftTerm: b.RaftTerm,
+		Kubernetes: b.Values.HasKubernetes(), Storage: b.StorageVersion,
+	}
+
+	for _, m := range b.Members {
 		switch name := cmp.Or(m.Name, m.ID); {
 		case !m.Learner:
-			names = append(names, name)
-		case inDoubt:
-			names = append(names, name+" (perhaps a learner)")
+			s.voters = append(s.voters, name)
+		case b.MayHaveWrongRoles():
+			s.voters = append(s.voters, name+" (perhaps a learner)")
+		}
+
+		if id, err := strconv.ParseUint(m.ID, 16, 64); err == nil {
+			s.memberIDs = append(s.memberIDs, id)
 		}
 	}
-	return names
+	return s
+}
+
+// has reports whether a record is one of the snapshot's live records. If the backup was not read, it judges by the revision.
+func (s *Snapshot) has(r dbfile.Record) bool {
+	if s.unread != nil {
+		return r.Main <= s.revision
+	}
+
+	_, found := slices.BinarySearch(s.digests, digestOf(r))
+	return found
+}
+
+// digestOf returns a hash of the key, the value and the revision of a record.
+func digestOf(r dbfile.Record) uint64 {
+	var numbers [16]byte
+	binary.BigEndian.PutUint64(numbers[:], uint64(r.Main))
+	binary.BigEndian.PutUint64(numbers[8:], uint64(len(r.Key)))
+
+	h := xxhash.New()
+	for _, part := range [][]byte{numbers[:], r.Key, r.Value} {
+		_, _ = h.Write(part) // a hash does not fail
+	}
+	return h.Sum64()
+}
+
+func idsOf(members []dbfile.Member) (ids []uint64) {
+	for _, m := range members {
+		ids = append(ids, m.ID)
+	}
+	return ids
 }
 
 func votersOf(r *dbfile.Report) (names []string) {

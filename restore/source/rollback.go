@@ -29,6 +29,7 @@ func (s *Source) rollBack(ctx context.Context, in *Opened, dir string) (*Opened,
 	}
 
 	r := out.Report
+	out.RolledBackFrom = in.Report.CurrentRevision()
 	out.Checks = append(in.Checks, snapshot.Check{
 		Name: checkMoment, Verdict: snapshot.Match, Seconds: s.now().Sub(start).Seconds(),
 		Detail: fmt.Sprintf("rolled back to revision %d: %s, HashKV %08x", r.CurrentRevision(), text.Count(r.TotalKeys, "key"), r.HashKV),

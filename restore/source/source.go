@@ -48,6 +48,9 @@ type Opened struct {
 	Plain io.ReaderAt // nil if the snapshot cannot be decrypted or unpacked
 	Size  int64       // the size of Plain in bytes
 
+	// RolledBackFrom is the revision that the snapshot had before [Source.Moment] was applied, or 0.
+	RolledBackFrom int64
+
 	close func() error
 }
 

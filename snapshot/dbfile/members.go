@@ -1,8 +1,11 @@
 package dbfile
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"slices"
+	"strconv"
 )
 
 // Member is a member of the cluster.
@@ -86,4 +89,21 @@ func (raft confState) isCurrent(c *Content) bool {
 
 	hasOthers := slices.ContainsFunc(raft.Voters, func(id uint64) bool { return !ids[id] })
 	return len(raft.Voters) > 0 && hasChanged && !hasOthers
+}
+
+// RemovedMembers returns the ids of the members that were removed from the cluster. A restore empties this list. It returns a
+// [*CorruptError] if an id is invalid.
+func (f *File) RemovedMembers(ctx context.Context) (ids []uint64, err error) {
+	err = f.ForEach(ctx, bucketMembersRemoved, nil, func(key, _ []byte) error {
+		id, err := strconv.ParseUint(string(key), 16, 64)
+		if err != nil {
+			return corruptRecord("removed member %q has an invalid id", abbreviate(key))
+		}
+		ids = append(ids, id)
+		return nil
+	})
+	if errors.Is(err, ErrNoBucket) {
+		return nil, nil
+	}
+	return ids, err
 }

@@ -41,6 +41,7 @@ type Setup struct {
 	command []string          // the unit's command line
 	workDir string            // the unit's WorkingDirectory=
 	volumes staticpod.Mounts  // the container's volumes, or nil without a container
+	podUser string            // the static pod's runAsUser, or ""
 	probes  []url.URL         // URLs of the static pod's HTTP probes
 
 	unitImage string // the image, if the unit runs etcd in a container
@@ -197,6 +198,7 @@ func (s *Setup) readManifest() error {
 	s.Image = c.Image
 	s.volumes = c.Mounts
 	s.probes = c.Probes
+	s.podUser = c.User
 	return nil
 }
 
@@ -204,6 +206,20 @@ func (s *Setup) readManifest() error {
 func (s *Setup) Value(name string) string {
 	value, _ := Value(s.Flags, name)
 	return value
+}
+
+// User returns the name or the id of the user as which the unit or the manifest runs etcd. It returns "" for root, and if the
+// files do not tell: a unit's User= does not apply inside a container, and systemd chooses a dynamic user at each start.
+func (s *Setup) User() string {
+	user := s.podUser
+	if s.Unit != nil && !s.InContainer() && !s.HasDynamicUser() {
+		user = s.Unit.Setting("User")
+	}
+
+	if user == "root" || user == "0" {
+		return ""
+	}
+	return user
 }
 
 // Files returns the sorted paths of the files that hold etcd's settings.

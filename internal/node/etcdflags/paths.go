@@ -25,6 +25,12 @@ func (s *Setup) OnHost(name string) string {
 	return name
 }
 
+// InContainer reports whether etcd runs in a container, and so sees only the host's files that are mounted into it.
+func (s *Setup) InContainer() bool { return s.volumes != nil }
+
+// VolumeAt returns the source of the volume that is mounted at exactly this directory of etcd's container, or "".
+func (s *Setup) VolumeAt(dir string) string { return s.volumes[path.Clean(dir)] }
+
 // currentDir returns etcd's working directory, or "" if unknown.
 //
 // Without WorkingDirectory=, systemd starts a service in the root directory. A script or a container image may choose a

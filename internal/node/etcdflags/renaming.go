@@ -1,6 +1,8 @@
 package etcdflags
 
 import (
+	"net"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +16,26 @@ type Names struct {
 // A Renaming derives the file paths of a new member from the paths of an existing member.
 type Renaming struct {
 	From, To Names
+}
+
+// BetweenMembers returns the renaming from one member to another, if only their names and peer URLs are known.
+func BetweenMembers(from string, fromPeerURLs []string, to string, toPeerURLs []string) Renaming {
+	return Renaming{From: namesOf(from, fromPeerURLs), To: namesOf(to, toPeerURLs)}
+}
+
+func namesOf(member string, peerURLs []string) Names {
+	names := Names{Member: member}
+	if len(peerURLs) == 0 {
+		return names
+	}
+
+	if u, err := url.Parse(peerURLs[0]); err == nil {
+		names.Address = u.Hostname()
+	}
+	if net.ParseIP(names.Address) == nil {
+		names.Host, _, _ = strings.Cut(names.Address, ".")
+	}
+	return names
 }
 
 // Pairs returns each old name with its replacement, if both are known.

@@ -17,3 +17,19 @@ func TestPathOfANewMember(t *testing.T) {
 		}
 	}
 }
+
+func TestPathOnTheHostOfAnotherMember(t *testing.T) {
+	r := BetweenMembers("m1", []string{"https://db1.example:2380"}, "m2", []string{"https://db2.example:2380"})
+
+	for old, want := range map[string]string{
+		"/var/lib/etcd":          "/var/lib/etcd",
+		"/var/lib/etcd/m1":       "/var/lib/etcd/m2",
+		"m1.etcd":                "m2.etcd",
+		"/data/db1/etcd":         "/data/db2/etcd",
+		"/data/db1.example/etcd": "/data/db2.example/etcd",
+	} {
+		if got := r.Path(old); got != want {
+			t.Errorf("%s becomes %s, want %s", old, got, want)
+		}
+	}
+}

@@ -26,6 +26,7 @@ type Container struct {
 	Name, Image string
 	Args        []string // the manifest's command, followed by its args
 	Env         []string // NAME=VALUE
+	User        string   // the id in runAsUser, or ""
 	Mounts      Mounts
 	Probes      []url.URL // URLs of the HTTP probes, without paths
 }
@@ -54,13 +55,15 @@ func (m Mounts) OnHost(name string) (onHost string, isMounted bool) {
 type manifest struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
-		RestartPolicy string
-		Containers    []struct {
-			Name, Image   string
-			Command, Args []string
-			Env           []struct{ Name, Value string }
-			VolumeMounts  []struct{ Name, MountPath, SubPath string }
-			Ports         []port
+		RestartPolicy   string
+		SecurityContext securityContext
+		Containers      []struct {
+			Name, Image     string
+			Command, Args   []string
+			Env             []struct{ Name, Value string }
+			VolumeMounts    []struct{ Name, MountPath, SubPath string }
+			Ports           []port
+			SecurityContext securityContext
 
 			LivenessProbe, ReadinessProbe, StartupProbe probe
 		}
@@ -70,6 +73,8 @@ type manifest struct {
 		}
 	}
 }
+
+type securityContext struct{ RunAsUser *int64 }
 
 type port struct {
 	Name          string
@@ -122,6 +127,9 @@ func Parse(name string, text []byte) (*Pod, error) {
 	for _, written := range m.Spec.Containers {
 		c := Container{Name: written.Name, Image: written.Image, Args: slices.Concat(written.Command, written.Args), Mounts: Mounts{}}
 		c.Probes = urlsOf(written.Ports, written.LivenessProbe, written.ReadinessProbe, written.StartupProbe)
+		if user := cmp.Or(written.SecurityContext.RunAsUser, m.Spec.SecurityContext.RunAsUser); user != nil {
+			c.User = fmt.Sprint(*user)
+		}
 		for _, v := range written.Env {
 			c.Env = append(c.Env, v.Name+"="+v.Value)
 		}

@@ -234,6 +234,11 @@ func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
 	if err != nil {
 		return nil, err
 	}
+	return TakeSnapshot(ctx, c, config, o.spoolDir)
+}
+
+// TakeSnapshot takes a snapshot of the cluster at config into a temporary file in spoolDir.
+func TakeSnapshot(ctx context.Context, c *cmdline.Call, config snapshot.EtcdConfig, spoolDir string) (*OpenDB, error) {
 	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil {
 		return nil, err
@@ -245,14 +250,14 @@ func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
 		return nil, err
 	}
 
-	spool, err := snapshot.NewSpoolFor(ctx, o.spoolDir, member.Status.DbSize)
+	spool, err := snapshot.NewSpoolFor(ctx, spoolDir, member.Status.DbSize)
 	if err != nil {
 		return nil, err
 	}
 
 	var v *snapshot.Verification
 	_, err = snapshot.Save(ctx, snapshot.SaveOptions{
-		Member: member, Out: spool, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveOff,
+		Member: member, Out: spool, SpoolDir: spoolDir, LiveHash: snapshot.LiveOff,
 		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"),
 	})
 	if err == nil {

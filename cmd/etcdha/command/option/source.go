@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
@@ -187,6 +188,32 @@ func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse 
 		defer cluster.Close()
 		return cluster.Newest().Status
 	}
+}
+
+// ObserveBriefly observes the running cluster, for a command that does not depend on it. It logs nothing, and returns nil if
+// the cluster does not answer in time. If the user has named no endpoints, it tries the given guesses first.
+func (o *Source) ObserveBriefly(ctx context.Context, c *cmdline.Call, guesses []string) *membership.Observation {
+	// One request each finds the endpoints, the members, their quorum and their leader.
+	ctx, cancel := context.WithTimeout(ctx, 4*LiveTimeout)
+	defer cancel()
+
+	quiet := *c
+	quiet.Log = slog.New(slog.DiscardHandler)
+	o.Etcd.Client.CommandTimeout = min(o.Etcd.Client.CommandTimeout, LiveTimeout)
+	config, err := o.liveConfig(ctx, &quiet)
+	if err != nil {
+		return nil
+	}
+	if len(o.Etcd.Endpoints()) == 0 {
+		config.Endpoints = slices.Concat(guesses, config.Endpoints)
+	}
+
+	client := ConnectMembers(config)
+	defer client.Close()
+
+	options := membership.ObserveOptions{Endpoints: config.Endpoints, Timeout: LiveTimeout, Now: cmdline.Now, Sleep: cmdline.Sleep}
+	seen, _ := membership.Observe(ctx, client, options) // in a disaster, no member answers
+	return seen
 }
 
 // Connector returns the function for [snapshot.Catalog.Connect].

@@ -1,6 +1,7 @@
 package restorecmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -10,10 +11,12 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/check"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // restoreCheckOptions are the flags of restore check.
@@ -43,8 +46,9 @@ func restoreCheckCommand(o *restoreCheckOptions) *cli.Command {
 		Usage:     "compare the restored cluster with the snapshot, and show what remains to be done",
 		UsageText: "etcdha restore check backup.db",
 		ArgsUsage: option.FileOrID,
-		Description: `Run this command once the restored cluster is up. It reads the cluster and changes nothing.
-The exit code is 10 if something is missing.`,
+		Description: `Run this command once the restored cluster is up. It checks that all members are one
+cluster, which began with the data of the snapshot. For that, it hashes the data of each
+member, and takes a temporary snapshot. The exit code is 10 if a check fails.`,
 		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir), o.format.ResultFlag()}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.UrgentAction(checkWithResult, o),
 	}
@@ -60,7 +64,12 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
-	original, err := check.ReadSnapshot(ctx, src, o.spoolDir)
+
+	read := check.ReadSnapshot
+	if o.isStep {
+		read = check.ReadSummary
+	}
+	original, err := read(ctx, src, o.spoolDir)
 	if err != nil {
 		return err
 	}
@@ -70,7 +79,10 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
-	restored, err := observeRestored(ctx, config)
+	members := &option.Cluster{Client: option.ConnectMembers(config), Config: config, Endpoints: config.Endpoints}
+	defer members.Client.Close()
+
+	restored, err := observeRestored(ctx, members)
 	if err == nil {
 		err = o.refuseOwn(ctx, c, arg, src, restored)
 	}
@@ -78,15 +90,39 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 		return err
 	}
 
-	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", restored.Members.ClusterID, src.Name)
-	checks := original.Compare(restored)
-	o.result.Snapshot = src.Name
-	o.result.Checks = checks
-	console.PrintChecks(c.Stdout, checks)
-	if original.Kubernetes && !o.isStep {
+	if o.isStep {
+		return o.report(c, src, restored, original.Compare(restored))
+	}
+
+	result, err := original.Verify(ctx, restored, &liveCluster{c, members, restored.Members, o.spoolDir})
+	failed := o.report(c, src, restored, result.Checks)
+	if !result.IsRestored {
+		return cmp.Or(withOwnDirectory(failed, restored.Members), err)
+	}
+	if original.Kubernetes {
 		printRemaining(ctx, c, src, restored, o.source.Etcd)
 	}
+	return failed
+}
+
+// report prints the checks, and returns an error if one of them has failed.
+func (o *restoreCheckOptions) report(c *cmdline.Call, src *source.Source, restored *check.Cluster, checks snapshot.Checks) error {
+	o.result.Snapshot = src.Name
+	o.result.Checks = checks
+
+	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", restored.Members.ClusterID, src.Name)
+	console.PrintChecks(c.Stdout, checks)
 	return checks.Err()
+}
+
+// withOwnDirectory adds to the hint of a failed check which data directory this host's member uses. err may be nil.
+func withOwnDirectory(err error, seen *membership.Observation) error {
+	own := etcdflags.OfHost("/")
+	isMember := memberAt(seen, peerURLsOf(own)) != nil
+	if fail.Hint(err) == "" || !isMember || own.DataDir() == "" {
+		return err
+	}
+	return fail.ReplaceHint(err, "%s\non this host, %s runs etcd on %s", fail.Hint(err), own.Path, own.DataDir())
 }
 
 // refuseOwn returns an error if the backup was taken from the restored cluster, after the restore. This happens easily: once
@@ -106,19 +142,17 @@ func (o *restoreCheckOptions) refuseOwn(
 		return fail.WithHint(fail.Usagef("cannot check a restore against %s: that backup was taken from this cluster, and the cluster "+
 			"has not been restored since", src.Name),
 			"this command compares a restored cluster with the backup that it was restored from. "+
-				"If you have just restored the cluster, this backup is the wrong one: it was taken after that restore\n"+
+				"If you have just restored the cluster, then either etcd does not use the restored directory, "+
+				"or this backup is the wrong one, because it was taken after that restore\n"+
 				"specify the id of the backup that was restored; to list the ids: etcdha snapshot list")
 	}
 	return err
 }
 
-func observeRestored(ctx context.Context, config etcdclient.Config) (*check.Cluster, error) {
-	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
-	defer m.Client.Close()
-
-	seen, err := m.Observe(ctx)
+func observeRestored(ctx context.Context, members *option.Cluster) (*check.Cluster, error) {
+	seen, err := members.Observe(ctx)
 	if err != nil {
-		return nil, option.WithRecoveryOrder(err, m.Endpoints)
+		return nil, option.WithRecoveryOrder(err, members.Endpoints)
 	}
-	return check.ReadCluster(ctx, config, seen)
+	return check.ReadCluster(ctx, members.Config, seen)
 }

@@ -2,6 +2,7 @@ package restorecmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -102,9 +103,13 @@ func printIdentity(w io.Writer, o restore.Options) {
 	}
 }
 
-// printInherited warns about state that the restored cluster inherits from the snapshot: active alarms, and an etcd downgrade
-// that was in progress.
+// printInherited warns about state that the restored cluster inherits from the snapshot: logins, active alarms, and an etcd
+// downgrade that was in progress.
 func printInherited(w io.Writer, r *dbfile.Report) {
+	if r.AuthEnabled {
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, "users      authentication is on, with the users, roles and passwords "+
+			"from the time of the snapshot"))
+	}
 	for _, a := range r.Alarms {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("alarm      %s is set in the snapshot and blocks writes; "+
 			"once the cluster is up, run: etcdctl alarm disarm", a.Type)))
@@ -122,40 +127,61 @@ func isRemote(rawURL string) bool {
 }
 
 // printStart prints the restore commands for the other hosts, and then how to start the members.
-func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *restore.Result) error {
-	if err := o.printOthers(c.Stdout, c, src); err != nil {
-		return err
-	}
-
+func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	w := c.Stdout
-	if sameMembers(r.Report.Members, o.member) {
-		dir, err := filepath.Abs(dataDirOf(o.member))
-		if err != nil {
-			return err
-		}
-		wal := "is not set"
-		if o.member.WALDir != "" {
-			if wal, err = filepath.Abs(o.member.WALDir); err != nil {
-				return err
-			}
-			wal = "is " + wal
-		}
-
-		console.Printf(w,
-			"\nMember names and peer URLs are unchanged. You can reuse the old units and manifests if their --data-dir is %s "+
-				"and their --wal-dir %s\n", dir, wal)
-	} else {
-		member := o.member
-		member.Token = r.Token
-		if err := printFlags(w, member); err != nil {
-			return err
-		}
+	if !o.printServing(w, c, s) {
+		return nil
+	}
+	if err := o.printOthers(w, c, src, s); err != nil {
+		return err
 	}
 
 	if o.joinLater {
 		console.Printf(w, "\nA restore creates only voters. Once they are running, add the learner from the target file:\n  %s\n",
 			advice.ByHand.Line(advice.Change{Verb: "apply --target", Names: []string{o.target}}))
 	}
+
+	var err error
+	switch {
+	case o.isForOwnEtcd():
+		err = o.printOwnSteps(ctx, w, r)
+	case sameMembers(r.Report.Members, o.member):
+		err = printUnchanged(w, o.member)
+	default:
+		member := o.member
+		member.Token = r.Token
+		err = printFlags(w, member)
+	}
+	if err != nil {
+		return err
+	}
+
+	// A standby or a data directory is gone or has changed by the time of the check.
+	isStandby := src.Backup == nil && src.Replayed != nil
+	if !isStandby && (len(c.Args) == 0 || !option.IsDir(c.Args[0])) {
+		check := "etcdha restore check " + text.Quote(src.Name) + o.moment.Repeat(c, src)
+		console.PrintThen(w, "Once the cluster is up:", option.AddTypedFlags(c, check))
+	}
+	return nil
+}
+
+// printUnchanged says which directories etcd must use, for a member that keeps its name and peer URLs.
+func printUnchanged(w io.Writer, o restore.Options) error {
+	dir, err := filepath.Abs(dataDirOf(o))
+	if err != nil {
+		return err
+	}
+
+	wal := "is not set"
+	if o.WALDir != "" {
+		if wal, err = filepath.Abs(o.WALDir); err != nil {
+			return err
+		}
+		wal = "is " + wal
+	}
+
+	console.Printf(w, "\nMember names and peer URLs are unchanged. On this host, etcd can keep its settings if its --data-dir is %s "+
+		"and its --wal-dir %s\n", dir, wal)
 	return nil
 }
 
@@ -178,10 +204,12 @@ func printFlags(w io.Writer, o restore.Options) error {
 }
 
 // printRendered writes the member's flags, manifest or unit to --out or stdout. All other output goes to stderr.
-func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result) error {
+func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	printRestored(c.Stderr, src, o, r)
-	if err := o.printOthers(c.Stderr, c, src); err != nil {
-		return err
+	if o.printServing(c.Stderr, c, s) {
+		if err := o.printOthers(c.Stderr, c, src, s); err != nil {
+			return err
+		}
 	}
 
 	var clientURLs []string
@@ -229,7 +257,7 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 		version = o.source.Standby.Version
 	}
 
-	image := etcdflags.OfHost("/").Image
+	image := o.own.Image
 	if own := host.ImageVersion(image); o.image == "" && own != "" && !etcdversion.Older(own, version) {
 		o.image = image
 	}
@@ -251,7 +279,7 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 // set no quota, it adds a quota of 8 GiB, the maximum that etcd recommends. With the default quota, the restored cluster would
 // soon reject writes.
 func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
-	host := etcdflags.OfHost("/").Flags
+	host := o.own.Flags
 	flags := etcdflags.SharedIn(host)
 	if _, known := etcdflags.Value(flags, etcdflags.Quota); !known && r.Report.TotalSize > nearQuota {
 		flags = append(flags, "--"+etcdflags.Quota+"=8589934592")

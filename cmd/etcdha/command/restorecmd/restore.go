@@ -41,6 +41,7 @@ type restoreOptions struct {
 	source           option.Source
 	format           option.Format
 
+	own    *etcdflags.Setup // how this host runs etcd
 	result restoreResult
 
 	// fallBack is called when a store that the user did not name has failed. It returns the local db of "restore follow", to be
@@ -98,7 +99,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.BoolFlag{Name: "apiserver-stopped", Destination: &o.apiserverStopped,
 			Usage: "continue even if a kube-apiserver appears to be running"},
 		&cli.StringFlag{Name: "owner", Destination: &o.owner,
-			Usage: "`USER[:GROUP]` that will own the restored files (default: the owner of --data-dir)"},
+			Usage: "`USER[:GROUP]` that will own the restored files (default, as root: the owner of --data-dir, or the user of this host's etcd)"},
 		option.RenderFlag(&o.render, "print the configuration of the restored member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
 		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render " +
@@ -138,6 +139,7 @@ func EtcdctlRestoreCommand() *cli.Command {
 }
 
 func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
+	o.own = etcdflags.OfHost("/")
 	if o.preview.wanted {
 		return o.withSource(ctx, c, func(src *source.Source) error { return previewRestore(ctx, c, o, src) })
 	}
@@ -184,7 +186,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 			return err
 		}
 	}
-	warnOfInstaller(c, dataDirOf(o.member))
+	o.warnOfInstaller(c)
 
 	if c.DryRun {
 		if notRaised && !warned {
@@ -206,16 +208,17 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 		warnNotRaised(c, result.Report.Values.HasKubernetes())
 	}
 
+	serving := o.findServing(ctx, c, result)
 	if o.render != "" {
-		return o.printRendered(c, src, result)
+		return o.printRendered(c, src, result, serving)
 	}
 	warnOfOwnEtcd(c, result.Report.StorageVersion)
 	printRestored(c.Stdout, src, o, result)
-	return o.printStart(c, src, result)
+	return o.printStart(ctx, c, src, result, serving)
 }
 
-func warnOfInstaller(c *cmdline.Call, dataDir string) {
-	if own := etcdflags.OfHost("/"); own.IsManaged() && filepath.Clean(dataDir) == own.DataDir() {
+func (o *restoreOptions) warnOfInstaller(c *cmdline.Call) {
+	if own := o.own; own.IsManaged() && filepath.Clean(dataDirOf(o.member)) == own.DataDir() {
 		c.Log.Warn(own.Installer.Name+" manages this data directory and has its own restore procedure", "hint", own.Installer.Page)
 	}
 }
@@ -288,6 +291,8 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 	if o.setAside {
 		m.SetAside = option.AsideSuffix()
 	}
+
+	m.ServiceOwner = o.serviceOwner()
 	if o.owner != "" {
 		m.Owner, err = restore.ParseOwner(o.owner)
 		if err != nil {

@@ -31,6 +31,7 @@ type restoreResult struct {
 	Suspicious  string   `json:"suspicious,omitempty"`
 	Alarms      []string `json:"alarms,omitempty"`
 	DowngradeTo string   `json:"downgradeTo,omitempty"`
+	AuthEnabled bool     `json:"authEnabled,omitempty"`
 }
 
 // setSource fills in the fields of the result that are known without reading the db.
@@ -49,6 +50,7 @@ func (r *restoreResult) setSource(src *source.Source, revision int64) {
 func (r *restoreResult) setContent(src *source.Source, db *dbfile.Report) {
 	r.setSource(src, db.CurrentRevision())
 	r.DowngradeTo = db.DowngradeTo
+	r.AuthEnabled = db.AuthEnabled
 	for _, a := range db.Alarms {
 		r.Alarms = append(r.Alarms, a.Type.String())
 	}

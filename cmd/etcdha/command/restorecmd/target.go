@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
@@ -120,9 +121,9 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 }
 
 // printOthers prints the restore command for each other host of the new cluster. The commands do not need the --target file.
-func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source) error {
+func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source, s servingCluster) error {
 	members, err := types.NewURLsMap(o.member.InitialCluster)
-	if err != nil || len(members) < 2 {
+	if err != nil || len(members) < 2 || s.situation == isAwaited {
 		return err
 	}
 
@@ -144,16 +145,35 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 		console.Printf(w, "  (that host needs these paths, so copy or mount them first: %s)\n", strings.Join(files, ", "))
 	}
 
+	repeated := text.Quote(src.Name) + store + o.moment.Repeat(c, src) + o.repeatElsewhere(c)
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if name != o.member.Name {
-			console.Printf(w, "\n  etcdha restore %s%s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n", text.Quote(src.Name), store, o.moment.Repeat(c, src)+o.repeatElsewhere(c),
-				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
+		if name == o.member.Name {
+			continue
 		}
+
+		peerURLs := members[name].StringSlice()
+		paths := pathsElsewhere(c, etcdflags.BetweenMembers(o.member.Name, o.member.PeerURLs, name, peerURLs))
+		console.Printf(w, "\n  etcdha restore %s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n",
+			repeated, paths, text.Quote(name), text.Quote(strings.Join(peerURLs, ",")), text.Quote(o.member.InitialCluster))
 	}
 
+	fmt.Fprint(w, "\nIn each line, --data-dir must be the directory that etcd uses on that host.")
 	fmt.Fprint(w, "\nIf a host has lost its disk and you skip the restore on that host, keep its etcd stopped.\n"+
 		"Once the other members are up, replace that host's member; "+advice.AskStatus+"\n")
 	return nil
+}
+
+// memberPaths lists the flags whose paths may contain the name or the address of the member.
+var memberPaths = []string{"data-dir", "wal-dir", "out"}
+
+// pathsElsewhere returns those of [memberPaths] that the user has typed, with the paths of another member.
+func pathsElsewhere(c *cmdline.Call, toOther etcdflags.Renaming) (flags string) {
+	for _, flag := range memberPaths {
+		for _, path := range c.Typed[flag] {
+			flags += " --" + flag + " " + text.Quote(toOther.Path(path))
+		}
+	}
+	return flags
 }
 
 // storeElsewhere returns the flags with which another host opens the same backup, and the files that it needs for that.
@@ -219,6 +239,7 @@ func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
 	local := []string{
 		"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev",
 	}
+	local = append(local, memberPaths...)
 	for _, row := range option.ConnectionTable {
 		local = append(local, row.Name)
 	}

@@ -21,8 +21,8 @@ func (o *restoreOptions) server() etcdversion.Server {
 	if o.render == membership.RenderStaticPod {
 		return etcdversion.Server{Version: etcdversion.OfImage(o.image), From: "--image"}
 	}
-	if own := etcdflags.OfHost("/"); isSameDir(dataDirOf(o.member), own.DataDir()) {
-		return own.Server()
+	if isSameDir(dataDirOf(o.member), o.own.DataDir()) {
+		return o.own.Server()
 	}
 	return etcdversion.Server{}
 }

@@ -1,0 +1,70 @@
+package restorecmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/finding"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// hashLimit limits one comparison of the members. A member hashes about 2 GiB a second from memory, but much less from its disk.
+const hashLimit = 15 * time.Minute
+
+// liveCluster implements check.Live.
+type liveCluster struct {
+	call     *cmdline.Call
+	members  *option.Cluster
+	seen     *membership.Observation
+	spoolDir string
+}
+
+// AgreeHash tries a second time if the hashes were not comparable, because a compaction may have come between two of them.
+func (l *liveCluster) AgreeHash(ctx context.Context) ([]membership.Finding, error) {
+	ctx, cancel := context.WithTimeout(ctx, hashLimit)
+	defer cancel()
+	defer l.call.Waiting(func() string { return "comparing the data of the members" })()
+
+	found, err := membership.AgreeHash(ctx, l.members.Client, l.seen)
+	differs := slices.ContainsFunc(found, func(f membership.Finding) bool { return f.Code == finding.HashDiffers })
+	if differs || err == nil && len(found) == 0 {
+		return found, nil
+	}
+
+	again, err := l.members.Observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return membership.AgreeHash(ctx, l.members.Client, again)
+}
+
+// WithSnapshot takes the snapshot from one of the healthy voters.
+func (l *liveCluster) WithSnapshot(ctx context.Context, use func(*snapshot.Verification) error) error {
+	config := l.members.Config
+	config.Endpoints = servingEndpoints(l.seen, nil)
+
+	db, err := option.TakeSnapshot(ctx, l.call, config, l.spoolDir)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+
+	if err := db.Readable(); err != nil {
+		return err
+	}
+	return use(db.Verification)
+}
+
+// servingEndpoints returns the endpoints of the voters that have caught up, except for one member, which may be nil.
+func servingEndpoints(seen *membership.Observation, except *membership.Member) (endpoints []string) {
+	for _, m := range seen.Listed() {
+		if m.CaughtUp && !m.Learner && m != except {
+			endpoints = append(endpoints, m.Endpoint)
+		}
+	}
+	return endpoints
+}

@@ -1,0 +1,151 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// This file decides whether a cluster began with the data of a snapshot. It uses three facts:
+//
+//   - A record keeps its revision in a restore. Each record from before the restore must therefore be in the snapshot.
+//   - A restore that raises the revision leaves a record without a key at the new revision. No compaction removes it.
+//   - A restore starts a new raft log, and each later revision takes at least one entry of that log.
+
+// An origin is what the db of a member shows of the data with which its cluster began.
+type origin struct {
+	// start is the revision at which the cluster began, if it was restored from the snapshot. It is the snapshot's revision,
+	// unless the restore has raised that.
+	start int64
+
+	isCompacted bool   // the db has lost the history at start, so it lacks the records that were replaced since
+	same        int64  // number of records from before start that the snapshot also has
+	other       int64  // number of records from before start that the snapshot lacks
+	otherKey    string // the key of one of those
+	hasOldID    bool   // a present or removed member has the id of a member in the snapshot
+}
+
+// readOrigin compares a snapshot of the live cluster with s.
+func (s *Snapshot) readOrigin(ctx context.Context, live *snapshot.Verification) (*origin, error) {
+	o := &origin{start: s.revision}
+	err := live.DB.ForEachRecord(ctx, s.revision+1, func(r dbfile.Record) error {
+		if isBump(r) {
+			o.start = r.Main
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	o.isCompacted = live.Report.CompactRevision > o.start
+	err = live.DB.ForEachLiveAt(ctx, max(o.start, live.Report.CompactRevision), func(r dbfile.Record) error {
+		switch {
+		case r.Main > o.start || isBump(r):
+		case s.has(r):
+			o.same++
+		default:
+			o.other++
+			o.otherKey = string(r.Key)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	ids, err := live.DB.RemovedMembers(ctx)
+	ids = append(ids, idsOf(live.Report.Members)...)
+	o.hasOldID = slices.ContainsFunc(ids, func(id uint64) bool { return slices.Contains(s.memberIDs, id) })
+	return o, err
+}
+
+// isBump reports whether a record marks the revision to which a restore has raised the cluster. Only that record has no key.
+func isBump(r dbfile.Record) bool { return len(r.Key) == 0 }
+
+const (
+	// unusedHint is for a cluster that shows no sign of the restore.
+	unusedHint = "the likely cause: etcd does not use the restored directory, or has not restarted since the restore"
+
+	otherDataHint = "either etcd does not use the restored directory, or another snapshot was restored\n" +
+		"if you have restored captured changes or an earlier moment, add the revision that the restore printed: --rev N"
+)
+
+// compareOrigin checks that the cluster began with the data of the snapshot.
+func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
+	check := snapshot.Check{Name: "origin", Verdict: snapshot.Mismatch, Hint: otherDataHint}
+	missing := s.missingKeys(o)
+	restored := s.restoredRevision(o)
+
+	switch {
+	case o.hasOldID && s.isContinuedBy(cluster):
+		check.Detail = "this is the cluster that the snapshot was taken from, and it was not restored since"
+		check.Hint = unusedHint
+	case o.other > 0:
+		check.Detail = fmt.Sprintf("the cluster began with %s that the snapshot lacks or has with other content, such as %q",
+			text.Count(o.other, "key"), o.otherKey)
+	case cluster.Status.Header.Revision-o.start > cluster.possibleWrites():
+		check.Detail = "the cluster began with newer data than the snapshot: its raft log is too short for its revision"
+	case missing == 0 && s.unread != nil:
+		check.Verdict = snapshot.NotComparable
+		check.Detail = fmt.Sprintf("the cluster began with %s, as the backup; their content was not compared: %v",
+			text.Count(o.same, "key"), s.unread)
+	case missing == 0:
+		check.Verdict = snapshot.Match
+		check.Detail = fmt.Sprintf("the cluster began with the snapshot's %s", text.Count(o.same, "key"))
+	case s.Kubernetes && restored == s.lastRecord+1: // --without deletes its objects in one further revision
+		check.Verdict = snapshot.NotComparable
+		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys were found; objects were left out, as with --without", o.same, s.keys)
+	case !o.isCompacted:
+		check.Detail = fmt.Sprintf("the cluster began without %d of the snapshot's %d keys", missing, s.keys)
+	case restored != s.lastRecord:
+		check.Detail = fmt.Sprintf("the cluster was restored from revision %d, but the snapshot has revision %d", restored, s.lastRecord)
+	default:
+		check.Verdict = snapshot.NotComparable
+		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys are unchanged; the others cannot be compared, because the cluster "+
+			"has compacted its history since", o.same, s.keys)
+	}
+	return check
+}
+
+// missingKeys returns how many keys of the snapshot were not found in the cluster.
+func (s *Snapshot) missingKeys(o *origin) int64 {
+	missing := max(0, s.keys-o.same)
+	if s.unread != nil && missing == 1 { // a manifest counts the record of an earlier bump as a key
+		return 0
+	}
+	return missing
+}
+
+// restoredRevision returns the revision of the data that was restored. It can tell that only if the restore has raised the
+// revision by a multiple of [restore.KubernetesBump]. Otherwise, it returns the revision of the snapshot.
+func (s *Snapshot) restoredRevision(o *origin) int64 {
+	const usual = restore.KubernetesBump
+	raised := o.start - s.lastRecord
+	bump := (raised + usual/2) / usual * usual
+
+	rest := raised - bump
+	isOtherBump := bump == 0 || rest%bumpThreshold == 0 || max(rest, -rest) > usual/10
+	if isOtherBump {
+		return s.lastRecord
+	}
+	return o.start - bump
+}
+
+// isContinuedBy reports whether the cluster's raft log can be the one that the snapshot was taken from. The entries that made
+// no revision, such as elections and leases, only add up in one log. A restore keeps the revision and drops the entries.
+func (s *Snapshot) isContinuedBy(cluster *Cluster) bool {
+	status := cluster.Status
+	return status.RaftTerm >= s.raftTerm && int64(status.RaftIndex)-status.Header.Revision >= s.indexAhead
+}
+
+// possibleWrites returns the highest number of revisions that the cluster can have made since its raft log began. The first
+// election takes one entry. Each member takes one to be added, and one to publish its client URLs.
+func (c *Cluster) possibleWrites() int64 {
+	return int64(c.Status.RaftIndex) - 1 - 2*int64(c.Members.State().Count().Able)
+}
