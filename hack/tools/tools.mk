@@ -48,7 +48,7 @@ lab-programs: static-programs packages $(KUBERNETES) $(HELM) bin/crictl
 	$(Q)hack/packages.sh $(NODES)
 
 # The story of an upgrade ends on 1.34.
-story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) $(OTHER_ETCD) bin/etcd34/etcd
+story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) $(OTHER_ETCD) bin/etcd34/etcd bin/coredns
 
 # The hosts have no network, and take the modules from this machine.
 install-programs: packages $(ETCD) bin/kubernetes/kubeadm $(GORELEASER)
@@ -142,6 +142,9 @@ bin/mc:
 
 bin/weed:
 	$(call conda,seaweedfs=4.18)
+
+bin/coredns:
+	$(call conda,coredns=1.8.4)
 
 bin/traefik:
 	$(call conda,traefik=3.7.1)

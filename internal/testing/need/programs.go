@@ -16,6 +16,7 @@ var builtBy = map[string]string{
 	"etcd37":     "test",
 	"versitygw":  "test",
 	"bbolt":      "bin/bbolt",
+	"coredns":    "test-nodes",
 	"etcd34":     "test-nodes",
 	"goreleaser": "test-install",
 	"kubernetes": "kubernetes",
