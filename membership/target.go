@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -74,7 +75,10 @@ func targetDocument(data []byte) ([]byte, error) {
 
 		var content any
 		if err == nil {
-			err = document.Decode(&content) // finds duplicate keys, with their line numbers
+			err = checkKeys(document)
+		}
+		if err == nil {
+			err = document.Decode(&content)
 		}
 		switch {
 		case err != nil:
@@ -97,14 +101,35 @@ func targetDocument(data []byte) ([]byte, error) {
 // quoteText quotes the value of each field other than learner. YAML would otherwise turn the name 04 into 4, and no into false.
 func quoteText(n *yamlnode.Node) {
 	for i, child := range n.Content {
-		isValue := n.Kind == yamlnode.MappingNode && i%2 == 1
-		isSet := child.Kind == yamlnode.ScalarNode && child.ShortTag() != "!!null"
-		if isValue && isSet && !strings.EqualFold(n.Content[i-1].Value, "learner") {
+		isValue := n.Kind == yamlnode.MappingNode && i%2 == 1 && child.Kind == yamlnode.ScalarNode
+		switch {
+		case isValue && child.ShortTag() == "!!null":
+			child.Value = "null" // between braces, an empty value would be written as ''
+		case isValue && !strings.EqualFold(n.Content[i-1].Value, "learner"):
 			child.Tag = "!!str"
 			child.Style = yamlnode.DoubleQuotedStyle
 		}
 		quoteText(child)
 	}
+}
+
+// checkKeys refuses two keys that differ only in case. The parser would take peerUrls beside peerURLs, and drop one of them.
+func checkKeys(n *yamlnode.Node) error {
+	seen := make(map[string]bool)
+	for i, child := range n.Content {
+		if n.Kind == yamlnode.MappingNode && i%2 == 0 {
+			key := strings.ToLower(child.Value)
+			if seen[key] {
+				return fmt.Errorf("line %d: %s is set twice", child.Line, child.Value)
+			}
+			seen[key] = true
+		}
+
+		if err := checkKeys(child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Zones returns each member's zone by member name, for [ObserveOptions.Zones].
@@ -173,10 +198,15 @@ func checkPeerURLs(urls []string) error {
 			return fail.WithHint(fail.Usagef("peer URL %q has no scheme", s), "write https://%s, or http://%[1]s if the members use no TLS", s)
 		case err != nil:
 			return fail.As(fail.ErrUsage, fmt.Errorf("peer URL: %w", err))
-		case u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", u.Port() == "",
+		case u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", !isPort(u.Port()),
 			u.Path != "", u.User != nil, u.RawQuery != "", u.Fragment != "":
 			return fail.Usagef("peer URL %q is not of the form https://host:port", s)
 		}
 	}
 	return nil
+}
+
+func isPort(s string) bool {
+	_, err := strconv.ParseUint(s, 10, 16)
+	return err == nil
 }

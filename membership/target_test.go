@@ -57,6 +57,7 @@ func TestTargetsThatNoClusterCanBe(t *testing.T) {
 		{"members:\n- {name: m1, peerURL: https://h1:2380}",
 			`read target: error unmarshaling JSON: while decoding JSON: json: unknown field "peerURL"`},
 		{"members:\n- {name: m1, name: m2, peerURLs: [https://h1:2380]}", "read target: "},
+		{"members:\n- {name: m1, peerURLs: [https://h1:2380], peerUrls: [https://h2:2380]}", "read target: line 2: peerUrls is set twice"},
 		{"member: [", "read target: "},
 		{"members:\n" + m1 + "---\nmembers:\n" + m1, "read target: a second YAML document begins in line 3, but all members must be in one list"},
 	} {
@@ -66,7 +67,10 @@ func TestTargetsThatNoClusterCanBe(t *testing.T) {
 			t.Errorf("%s\nerror %v\nwant  %s", text, err, want)
 		}
 	}
-	for _, url := range []string{"h1:2380", "https://h1", "https://:2380", "ftp://h1:2380", "https://h1:2380/", "https://h1:2380?a", "https://u@h1:2380", "https://h1:2380#a", "unix://s:0", "https://h1:port"} {
+	for _, url := range []string{
+		"h1:2380", "https://h1", "https://:2380", "ftp://h1:2380", "https://h1:2380/", "https://h1:2380?a", "https://u@h1:2380",
+		"https://h1:2380#a", "unix://s:0", "https://h1:port", "https://h1:23800000",
+	} {
 		if _, err := membership.ParseTarget([]byte("members: [{name: m1, peerURLs: ['" + url + "']}]")); !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), url) {
 			t.Errorf("peer URL %s: error %v", url, err)
 		}
@@ -96,7 +100,10 @@ func FuzzParseTarget(f *testing.F) {
 func TestTargetAsPeopleSaveIt(t *testing.T) {
 	for _, name := range []string{"04", "0x1f", "1e3", "1.10", "no", "on", "2027-01-04", "1_000"} {
 		list := "members:\n- {name: " + name + ", peerUrls: [https://h1:2380], zone: " + name + ", learner: no, ssh: }\n"
-		for _, text := range []string{list, "---\n" + list + "---\n", "# members\n---\n---\n" + list + "...\n", list + "---\n# end\n"} {
+		for _, text := range []string{
+			list, strings.Replace(list, "learner: no", "learner: ", 1),
+			"---\n" + list + "---\n", "# members\n---\n---\n" + list + "...\n", list + "---\n# end\n",
+		} {
 			got, err := membership.ParseTarget([]byte(text))
 			want := []membership.TargetMember{{Name: name, PeerURLs: []string{"https://h1:2380"}, Zone: name}}
 			if diff := cmp.Diff(want, got.Members); diff != "" || err != nil {
