@@ -1,6 +1,9 @@
 package runbook
 
-import "strings"
+import (
+	"path/filepath"
+	"strings"
+)
 
 // join is the command that adds a member back to the cluster after its data was lost or became outdated.
 const join = "etcdha member join --set-aside"
@@ -24,6 +27,9 @@ func (c *Cluster) restore(source string, flags ...string) string {
 
 	if c.WALDir != "" {
 		words = append(words, flag("wal-dir", c.WALDir))
+	}
+	if c.Etcd.Form == unit { // a new disk belongs to root, and etcd often runs as another user
+		words = append(words, `--owner="$(systemctl show -p User --value `+strings.TrimSuffix(filepath.Base(c.Etcd.File), ".service")+` | grep . || echo root)"`)
 	}
 	if c.Kubernetes {
 		words = append(words, "--kubernetes")
