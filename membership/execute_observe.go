@@ -87,7 +87,7 @@ func (r *run) pin(o *Observation) error {
 	r.cluster = o.ClusterID
 
 	if o.isSplit {
-		return fail.WithHint(fail.Unsafef("%s", o.Conflict), splitRemedy)
+		return fail.WithHint(fail.Unsafef("%s", o.Conflict), "%s", o.splitRemedy())
 	}
 	if o.Conflict != "" {
 		return fail.WithHint(fail.Unsafef("%s", o.Conflict),

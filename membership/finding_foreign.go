@@ -49,7 +49,7 @@ func findForeignServers(o *Observation) []Finding {
 			f.Member = m.Label()
 			f.Remedy = o.rebuildRemedy(m)
 		} else if o.isSplit {
-			f.Remedy = splitRemedy
+			f.Remedy = o.splitRemedy()
 		}
 		found = append(found, f)
 	}
@@ -102,7 +102,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 // rebuildRemedy returns the remedy for a member that runs with other data than the cluster's.
 func (o *Observation) rebuildRemedy(m *Member) string {
 	if o.commands.InPods() {
-		return "replace " + m.Label()
+		return "replace the pod of " + m.Label() + ", and delete its volume"
 	}
 
 	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopAdvice())

@@ -5,11 +5,14 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
+// Commands returns the commands that the observation's findings advise.
+func (o *Observation) Commands() installer.Commands { return o.commands }
+
 // WithCommands returns a copy of the observation whose findings advise an installer's commands instead of etcdha's, for
 // example when k3s runs etcd. Members in pods keep their own advice. The copy shares its members with o.
 func (o *Observation) WithCommands(commands installer.Commands) *Observation {
 	own := *o
-	own.commands = commands.For(o.peerURLs()...)
+	own.commands = commands.ForMembersAt(o.peerURLs()...)
 	return &own
 }
 

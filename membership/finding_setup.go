@@ -110,6 +110,7 @@ func findURLs(o *Observation) []Finding {
 						m.Label(), u)
 				case etcdclient.IsLoopback(host) && remote && len(members) > 1:
 					add(finding.ClientURLLoopback, "%s tells clients to use %s, which works only on the member's own host", m.Label(), u)
+				case m.Status == nil && o.commands.InPods(): // a pod that does not run has no address
 				case slices.Contains(m.Unresolved, host):
 					add(finding.ClientURLUnresolved, "%s tells clients to use %s, which does not resolve on this host", m.Label(), u)
 				}

@@ -97,6 +97,16 @@ func (o *Observation) Listed() []*Member {
 	return members
 }
 
+// MemberAt returns the listed member with one of these peer URLs, or nil.
+func (o *Observation) MemberAt(peerURLs []string) *Member {
+	for _, m := range o.Listed() {
+		if slices.ContainsFunc(m.PeerURLs, func(u string) bool { return slices.Contains(peerURLs, u) }) {
+			return m
+		}
+	}
+	return nil
+}
+
 // peerURLs returns the peer URLs of all listed members.
 func (o *Observation) peerURLs() (urls []string) {
 	for _, m := range o.Listed() {

@@ -120,7 +120,7 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 		o.Members = append(o.Members, l.member(listed, o))
 	}
 	l.addGhosts(o)
-	o.commands = o.commands.For(o.peerURLs()...)
+	o.commands = o.commands.ForMembersAt(o.peerURLs()...)
 
 	// Add the details that need further requests.
 	l.readKeys(ctx, o)

@@ -112,5 +112,10 @@ func (l *observer) describeSplit() string {
 		strings.Join(words, ", ")
 }
 
-// splitRemedy is the remedy for separate clusters that have the same ids.
-const splitRemedy = "to see the lines that make one cluster again, name all hosts: etcdha recover --dry-run --hosts HOST,HOST,HOST"
+// splitRemedy returns the remedy for separate clusters that have the same ids.
+func (o *Observation) splitRemedy() string {
+	if o.commands.InPods() {
+		return o.commands.Recover()
+	}
+	return "to see the lines that make one cluster again, name all hosts: etcdha recover --dry-run --hosts HOST,HOST,HOST"
+}

@@ -119,15 +119,15 @@ func (o *Observation) divergedFinding() Finding {
 	minority := o.filter(func(m *Member) bool { return slices.Contains(o.diverged.minority, m.ID) })
 
 	if !slices.ContainsFunc(majority, hasWrites) || len(minority) == 0 {
-		f.Remedy = "no majority of the voters has the same data, other than an empty db\n" +
+		f.Remedy = "no majority of the voters has the same data, or that majority is empty\n" +
 			"1. back up each member that has data, into a file of its own:\n" + saveCommands(o.filter(hasWrites)) +
 			"2. choose the file with the right data, and restore it on all members: " + o.commands.RestorePage()
 		return f
 	}
 
-	f.Remedy = fmt.Sprintf("%s are a majority and agree, so keep their data, and restore nothing. "+
-		"Only if they have started on empty disks, see docs/disasters.md#two-clusters\n", labels(majority, " and "))
-	f.Remedy += "keep a copy of the data that differs:\n" + saveCommands(minority)
+	f.Remedy = "a majority agrees (" + labels(majority, ", ") + "), so keep its data, and restore nothing\n" +
+		"(if they have started on empty disks, follow docs/disasters.md#two-clusters instead)\n"
+	f.Remedy += "back up each member that differs, into a file of its own:\n" + saveCommands(minority)
 	for _, m := range minority {
 		f.Remedy += o.rebuildRemedy(m) + "\n"
 	}

@@ -91,14 +91,19 @@ func bypassCache(ctx context.Context, r Reader, hashes map[Hash][]*Member) {
 		return
 	}
 
+	isHashing := false // only one member at a time may pause its writes
 	for _, cached := range slices.DeleteFunc(all, func(h Hash) bool { return h.CompactRevision == h.Revision }) {
 		members := hashes[cached]
 		delete(hashes, cached)
 
 		for _, m := range members {
-			h, err := r.Hash(ctx, m.Endpoint, 0)
-			if err != nil || h.Revision != cached.Revision {
-				h = cached
+			h := cached
+			if !isHashing {
+				fresh, err := r.Hash(ctx, m.Endpoint, 0)
+				isHashing = mayStillHash(err)
+				if err == nil && fresh.Revision == cached.Revision {
+					h = fresh
+				}
 			}
 			hashes[h] = append(hashes[h], m)
 		}

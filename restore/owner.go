@@ -59,9 +59,9 @@ func parseID(s string) (int, error) {
 // the first user other than root among: the owner of the data directory, the owner of old data in it, and
 // [Options.ServiceOwner].
 //
-// It returns nil unless this process runs as root, because only root can give files away.
+// It returns nil unless this process runs as root, and can still use the files once it has given them away.
 func defaultOwner(o Options) *Owner {
-	if os.Getuid() != 0 {
+	if os.Getuid() != 0 || !overridesPermissions() {
 		return nil
 	}
 

@@ -21,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
@@ -133,7 +134,10 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 var hostSetup = sync.OnceValue(func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 
 func (w *Worker) remedies() status.Remedies {
-	commands := hostSetup().CommandsFor(w.id.Load()).For(w.cluster.Endpoints...)
+	return w.remediesWith(hostSetup().CommandsFor(w.id.Load()).ForMembersAt(w.cluster.Endpoints...))
+}
+
+func (w *Worker) remediesWith(commands installer.Commands) status.Remedies {
 	remedies := status.Remedies{Renew: commands.Renewal()}
 
 	switch {

@@ -159,6 +159,10 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 		return seen
 	}
 
+	if commands := o.Commands(); commands.InPods() { // the configured endpoints may not show that
+		seen.Remedies = w.remediesWith(commands)
+	}
+
 	seen.Observed = w.Now()
 	seen.HasPlannedWork = o.HasPlannedWork() || isRecovering(work)
 	observed.Members(o, w.localID(ctx), &seen)

@@ -24,6 +24,7 @@ import (
 var accounts = map[string]string{
 	"root":                      "env",
 	"root without capabilities": "setpriv --bounding-set=-all --inh-caps=-all",
+	"root with only chown":      "setpriv --bounding-set=-all,+chown --inh-caps=-all",
 	"root of a user namespace":  "unshare --map-root-user",
 	"a user":                    "setpriv --reuid=1001 --regid=1001 --clear-groups",
 	"a user in root's group":    "setpriv --reuid=1001 --regid=0 --clear-groups",

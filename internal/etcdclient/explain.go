@@ -2,6 +2,7 @@ package etcdclient
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -31,6 +32,12 @@ const (
 	unknownCA        = "the server's certificate is signed by a CA that is not trusted here"
 )
 
+// Reasons for a host name without an address.
+const (
+	noSuchHost  = "no such host"
+	notResolved = "the host name cannot be resolved"
+)
+
 const notForHost = "the server's certificate does not match the endpoint's host"
 
 // etcd uses gRPC, which needs HTTP/2. Some proxies support only HTTP/1.1.
@@ -52,8 +59,8 @@ var dialFailure = regexp.MustCompile(`dial tcp \S+: (?:\w+: )?([^";\n]+)`)
 // explanations map substrings of transport errors to a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
-	{"no such host", "no such host", "check the host name in the endpoint"},
-	{"dial tcp: lookup ", "the host name cannot be resolved", "check the host name in the endpoint, and whether the DNS server answers"},
+	{noSuchHost, noSuchHost, "check the host name in the endpoint"},
+	{"dial tcp: lookup ", notResolved, "check the host name in the endpoint, and whether the DNS server answers"},
 	{"no route to host", "no route to host", hostDownHint},
 	{"network is unreachable", "network is unreachable", "check the address, and the network interfaces and routes of this host"},
 	{"connect: permission denied", "the connection is not permitted", blockedHint},
@@ -104,10 +111,13 @@ func Explain(endpoint string, err error) error {
 
 	text := err.Error()
 	if p, ok := parseValidityProblem(text); ok {
+		if p.hasExpired {
+			p.hint = hostCommands().ForMembersAt(endpoint).RenewExpired()
+		}
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate " + p.text, err}, "%s", p.hint)
 	}
 	if strings.Contains(text, "expired certificate") {
-		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().For(endpoint).RenewExpired())
+		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().ForMembersAt(endpoint).RenewExpired())
 	}
 
 	for _, e := range explanations {
@@ -130,10 +140,20 @@ func Explain(endpoint string, err error) error {
 	return &endpointError{endpoint, text, err}
 }
 
+// downReasons lists the parts of an error that show that the endpoint accepts no connection.
+var downReasons = []string{"connection refused", "no route to host", noConnection}
+
 // Down reports whether an error shows that no endpoint accepted a connection. The error may join the errors of several requests.
-func Down(err error) bool {
+func Down(err error) bool { return eachHasOneOf(err, downReasons) }
+
+// DownOrUnresolved is like [Down], but an endpoint whose name has no address also counts. A pod that does not run has no address.
+func DownOrUnresolved(err error) bool {
+	return eachHasOneOf(err, append([]string{noSuchHost, notResolved}, downReasons...))
+}
+
+func eachHasOneOf(err error, reasons []string) bool {
 	for line := range strings.Lines(err.Error()) {
-		if !strings.Contains(line, "connection refused") && !strings.Contains(line, "no route to host") && !strings.Contains(line, noConnection) {
+		if !slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(line, reason) }) {
 			return false
 		}
 	}

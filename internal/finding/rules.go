@@ -62,6 +62,7 @@ var rules = []rule{
 	{causes: codes{RecoveryUnfinished}, shows: codes{QuorumLost, QuorumNoLeader, DataLost}},
 	{causes: codes{QuorumNoLeader}, shows: codes{QuorumLost}},
 	{causes: codes{TwoClusters, OtherCluster, HistoriesDiffer}, shows: codes{MemberDown, NeverStarted}},
+	{causes: codes{HistoriesDiffer}, shows: codes{HashDiffers}},
 	{causes: codes{CertificateExpired}, shows: codes{EtcdUnchecked, PeerCertificateInvalid}},
 	{causes: codes{QuorumLost, QuorumNotSeen}, shows: memberIsOut, hides: codes{MemberUnhealthy}},
 	// The failure to check etcd may be limited to this host, so these effects are still shown.

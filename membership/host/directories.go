@@ -86,7 +86,7 @@ func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
 //   - The parent of the WAL directory. etcd needs write access there, because it creates the WAL directory under a
 //     temporary name and then renames it. The parent is left out of the result if it also holds unrelated files.
 func DisksToTakeOver(setup *etcdflags.Setup, user string) []string {
-	if isRoot(user) || setup.HasDynamicUser() || setup.DataDir() == "" {
+	if IsRoot(user) || setup.HasDynamicUser() || setup.DataDir() == "" {
 		return nil
 	}
 
@@ -132,13 +132,13 @@ func belongsToRoot(name string) bool {
 	return err == nil && info.Sys().(*syscall.Stat_t).Uid == 0
 }
 
-// isRoot reports whether a result of [Program.User] stands for root.
-func isRoot(user string) bool { return slices.Contains([]string{"", "root", "0"}, user) }
+// IsRoot reports whether a result of [Program.User] stands for root.
+func IsRoot(user string) bool { return slices.Contains([]string{"", "root", "0"}, user) }
 
 // chown changes a directory's owner from root to user. It runs the chown program, which also knows users from LDAP and
 // similar services.
 func chown(ctx context.Context, user, dir string) error {
-	if isRoot(user) {
+	if IsRoot(user) {
 		return nil
 	}
 

@@ -68,7 +68,7 @@ func Decide(s Seen) Decision {
 		return Decision{Action: Wait, Why: "this host has no etcd data, and no other member is responding"}
 	}
 
-	if m := memberAt(o, s.PeerURLs); m != nil && m.Status != nil {
+	if m := o.MemberAt(s.PeerURLs); m != nil && m.Status != nil {
 		return mistaken(m)
 	}
 	return Decision{Action: Wait, Why: "this host has no etcd data, and the cluster has no quorum: " + o.Summary()}
@@ -76,16 +76,6 @@ func Decide(s Seen) Decision {
 
 func mistaken(m *membership.Member) Decision {
 	return Decision{Action: Mistaken, Why: m.Label() + " is running, but its data is not in the expected data directory"}
-}
-
-// memberAt returns the listed member with one of these peer URLs, or nil.
-func memberAt(o *membership.Observation, peerURLs []string) *membership.Member {
-	for _, m := range o.Listed() {
-		if slices.ContainsFunc(m.PeerURLs, func(u string) bool { return slices.Contains(peerURLs, u) }) {
-			return m
-		}
-	}
-	return nil
 }
 
 func withData(s Seen) Decision {
@@ -143,7 +133,7 @@ func hasBootstrapped(o *membership.Observation, m *membership.Member) bool {
 }
 
 func withoutData(o *membership.Observation, peerURLs []string) Decision {
-	m := memberAt(o, peerURLs)
+	m := o.MemberAt(peerURLs)
 	switch {
 	case m == nil:
 		return Decision{Action: Join, Why: "this host's etcd is not a member yet"}

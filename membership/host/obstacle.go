@@ -41,12 +41,12 @@ func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 	return checkFreeSpace("/var/log/pods", "root", podSpace)
 }
 
-// freeBytesFor returns how many bytes a user can write to a disk. Root can also use the reserved blocks. A static pod,
-// whose user is "", counts as root.
+// freeBytesFor returns how many bytes a user can write to a disk. Root can also use the reserved blocks. The user ""
+// counts as root.
 func freeBytesFor(user string, disk *unix.Statfs_t) uint64 {
 	const kept = 4096 // number of blocks that ext4 reports as free but reserves for its own use
 	blocks := disk.Bavail
-	if isRoot(user) && disk.Bfree > kept {
+	if IsRoot(user) && disk.Bfree > kept {
 		blocks = max(blocks, disk.Bfree-kept)
 	}
 	return blocks * uint64(disk.Bsize)

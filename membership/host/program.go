@@ -219,10 +219,13 @@ func (p *Program) Prepare(ctx context.Context) error {
 	return nil
 }
 
-// User returns the user as which systemd runs the program, or "" if it is not a unit.
+// User returns the user as which systemd runs the program, or the runAsUser of etcd's static pod. Otherwise, it returns "".
 func (p *Program) User(ctx context.Context) string {
 	if u, ok := p.manager.(unit); ok {
 		return cmp.Or(properties(ctx, string(u))["User"], "root")
+	}
+	if p.setup != nil {
+		return p.setup.User()
 	}
 	return ""
 }

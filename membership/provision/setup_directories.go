@@ -111,10 +111,7 @@ func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, existing fs.FileIn
 // listStartChanges adds to p the directories that [Start] will create or give to the etcd user.
 func (p *SetupPlan) listStartChanges(setup *etcdflags.Setup) {
 	p.Created = append(p.Created, slices.DeleteFunc(setup.Directories(), exists)...)
-
-	if setup.Unit != nil {
-		p.Changed = append(p.Changed, host.DisksToTakeOver(setup, setup.Unit.Setting("User"))...)
-	}
+	p.Changed = append(p.Changed, host.DisksToTakeOver(setup, setup.User())...)
 }
 
 func isBelow(name, dir string) bool { return strings.HasPrefix(name, dir+"/") }

@@ -250,7 +250,7 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 		return nil, err
 	}
 
-	isGone := func(d *departure) bool { return !d.isUndone() && r.memberAt(d.PeerURLs) == nil }
+	isGone := func(d *departure) bool { return !d.isUndone() && r.seen.MemberAt(d.PeerURLs) == nil }
 	if slices.ContainsFunc(r.journal.Departures, isGone) {
 		r.leaveToUser("point other clients of etcd, such as cron jobs, at %s", strings.Join(r.voters(), ","))
 	}

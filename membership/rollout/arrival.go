@@ -125,7 +125,7 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	}
 
 	a.member.DBSize = r.model.member.Status.DBSize
-	if m := r.memberAt(a.PeerURLs); m != nil {
+	if m := r.seen.MemberAt(a.PeerURLs); m != nil {
 		a.member.Replaces = append(a.member.Replaces, r.owner(m.ID))
 	}
 	if d := r.departureFrom(h); d != nil {

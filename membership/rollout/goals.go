@@ -95,7 +95,7 @@ func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
 	case !r.WholeNodes || !r.seen.HasStackedPod(typed.Host):
 		return false
 	}
-	if r.seen.Member(at.ID) != nil || r.memberAt(at.PeerURLs) != nil {
+	if r.seen.Member(at.ID) != nil || r.seen.MemberAt(at.PeerURLs) != nil {
 		return false
 	}
 
@@ -170,7 +170,7 @@ func (r *Rollout) resolveMember(argument string) (name string, isRemoved bool) {
 
 	for _, a := range r.journal.Arrivals { // a member has no name until its etcd has started
 		if m == nil && a.isCalled(d.Host) {
-			m = r.memberAt(a.PeerURLs)
+			m = r.seen.MemberAt(a.PeerURLs)
 			name = m.ID.String()
 		}
 	}

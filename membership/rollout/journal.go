@@ -42,7 +42,7 @@ func (p *place) isCalled(name string) bool {
 // member's name from the cluster's member list, not from the journal.
 func (r *Rollout) target(p *place) remote.Target {
 	t := remote.Target{Typed: r.destinations[p.Name], Address: p.Address(), Name: p.Name}
-	if m := r.memberAt(p.PeerURLs); m != nil {
+	if m := r.seen.MemberAt(p.PeerURLs); m != nil {
 		t.Name = m.Name
 	}
 	return t
@@ -142,7 +142,7 @@ func (r *Rollout) resume(data []byte) error {
 			return true
 		}
 
-		m := r.memberAt(a.PeerURLs)
+		m := r.seen.MemberAt(a.PeerURLs)
 		a.ID = 0
 		if m == nil {
 			j.Departures = append(j.Departures, &departure{place: a.place})
@@ -205,7 +205,7 @@ func (r *Rollout) merge(plan []membership.Planned) {
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
 		isSetUp[a.Address()] = a.IsSetUp
 		isNew[a.Address()] = true
-		m := r.memberAt(a.PeerURLs)
+		m := r.seen.MemberAt(a.PeerURLs)
 		isIdle := m != nil && m.Learner && m.Status == nil
 		if isIdle && !slices.ContainsFunc(plan, func(p membership.Planned) bool { return p.Step.ID == m.ID }) {
 			r.leaveToUser("the learner of %s does not run; to remove it: %s", a.Name, advice.OfHost(a.IsNode).Remove(m.ID.String()))
@@ -247,7 +247,7 @@ func (r *Rollout) keepMembers(plan []membership.Planned) {
 		}
 
 		r.kept = append(r.kept, uint64(d.ID))
-		j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool { return r.memberAt(a.PeerURLs) == m })
+		j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool { return r.seen.MemberAt(a.PeerURLs) == m })
 		if m.Status != nil {
 			at := unfinished.Place{Name: m.Name, PeerURLs: m.PeerURLs, Destination: d.Destination, IsNode: d.IsNode, IsKept: true}
 			j.Arrivals = append(j.Arrivals, &arrival{place: place{Place: at}})
@@ -256,15 +256,6 @@ func (r *Rollout) keepMembers(plan []membership.Planned) {
 }
 
 func addressOf(peerURLs []string) string { return unfinished.Place{PeerURLs: peerURLs}.Address() }
-
-func (r *Rollout) memberAt(peerURLs []string) *membership.Member {
-	for _, m := range r.seen.Listed() {
-		if slices.ContainsFunc(m.PeerURLs, func(url string) bool { return slices.Contains(peerURLs, url) }) {
-			return m
-		}
-	}
-	return nil
-}
 
 // departureFrom returns the member that leaves a host, or nil.
 func (r *Rollout) departureFrom(h *machine) *departure {

@@ -197,7 +197,7 @@ func (r *Rollout) reviveNode(ctx context.Context, a *arrival) error {
 // hasRejoined reports whether the host of a removed node has joined a cluster again.
 func (r *Rollout) hasRejoined(d *departure) bool {
 	isNewNode := d.host != nil && d.host.IsNode && !r.ownsHostEtcd(d)
-	return r.memberAt(d.PeerURLs) != nil || isNewNode
+	return r.seen.MemberAt(d.PeerURLs) != nil || isNewNode
 }
 
 // deleteNode deletes the Node object of a removed member. It also deletes the report of the node's apiserver, which

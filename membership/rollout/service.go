@@ -119,7 +119,7 @@ func (r *Rollout) isLeftOver(a *arrival) bool {
 }
 
 func (r *Rollout) hasArrived(a *arrival) bool {
-	m := r.memberAt(a.PeerURLs)
+	m := r.seen.MemberAt(a.PeerURLs)
 	return m != nil && !m.Learner
 }
 

@@ -76,7 +76,7 @@ func (f *forecast) add(step string) {
 
 // simulate applies a planned step to the observed state of the cluster.
 func (f *forecast) simulate(s membership.Step) {
-	if m := f.memberAt(s.PeerURLs); m != nil && s.ID == 0 {
+	if m := f.seen.MemberAt(s.PeerURLs); m != nil && s.ID == 0 {
 		s.ID = m.ID // an earlier step of the plan added this member
 	}
 	f.seen = f.seen.After(s)

@@ -45,7 +45,7 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 	if err != nil {
 		return nil, err
 	}
-	if m := r.memberAt(a.PeerURLs); m == nil || !m.Learner {
+	if m := r.seen.MemberAt(a.PeerURLs); m == nil || !m.Learner {
 		return nil, errors.New("it is not a learner")
 	}
 

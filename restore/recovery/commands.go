@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -64,7 +65,7 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	}
 	// Name etcd's user as the owner of the restored data, because the data directory may be on a new disk that belongs to
 	// root.
-	if e.User != "" {
+	if !host.IsRoot(e.User) {
 		args = append(args, "--owner="+e.User)
 	}
 	if bump := restore.KubernetesBumpAbove(v.end(s).Revision, v.highestRevision()); bump > restore.KubernetesBump {

@@ -75,8 +75,7 @@ const (
 // one large value.
 func (s *stages) snapshotContent(ctx context.Context) (c contentSum, borders []string, err error) {
 	err = s.snap.DB.ForEachLive(ctx, func(r dbfile.Record) error {
-		// Skip the record that a restore adds to raise (bump) the revision. It has no key.
-		if len(r.Key) == 0 {
+		if r.IsBump() {
 			return nil
 		}
 

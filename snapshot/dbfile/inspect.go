@@ -192,7 +192,7 @@ func (i *inspection) join(next *inspection) error {
 // compaction is unfinished, arbitrary old records can remain. In that case, count remembers all keys in i.history.
 func (i *inspection) count(r Record) {
 	switch {
-	case r.isBump():
+	case r.IsBump():
 		i.hasBump = true
 	case i.history != nil:
 		i.history.put(r)

@@ -26,8 +26,8 @@ type Record struct {
 	Lease          int64
 }
 
-// isBump reports whether r marks a revision bump. A restore that bumps the revision writes an empty record at the new revision.
-func (r Record) isBump() bool { return !r.Tombstone && len(r.Key) == 0 && r.isBare() }
+// IsBump reports whether r marks a revision bump. A restore that bumps the revision writes an empty record at the new revision.
+func (r Record) IsBump() bool { return !r.Tombstone && len(r.Key) == 0 && r.isBare() }
 
 // isBare reports whether only the key is set, as in a tombstone.
 func (r Record) isBare() bool {
@@ -150,7 +150,7 @@ func parseFields(b []byte, field func(num protowire.Number, bytes []byte, varint
 func (r *Record) check() error {
 	var what string
 	switch {
-	case r.isBump():
+	case r.IsBump():
 		return nil
 	case len(r.Key) == 0:
 		what = "has no key"

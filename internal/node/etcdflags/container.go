@@ -36,6 +36,11 @@ func (s *Setup) enterContainer(u service) service {
 
 	s.unitImage = u.command[image]
 	s.addVolumes(options)
+	for _, user := range append(options["u"], options["user"]...) {
+		if id, _, _ := strings.Cut(user, ":"); strings.Trim(id, "0123456789") == "" { // a name is one of the image's users
+			s.containerUser = id
+		}
+	}
 
 	for _, file := range options["env-file"] {
 		maps.Copy(inside.environment, assignments(s.read(file)))

@@ -41,10 +41,11 @@ type Setup struct {
 	command []string          // the unit's command line
 	workDir string            // the unit's WorkingDirectory=
 	volumes staticpod.Mounts  // the container's volumes, or nil without a container
-	podUser string            // the static pod's runAsUser, or ""
 	probes  []url.URL         // URLs of the static pod's HTTP probes
 
-	unitImage string // the image, if the unit runs etcd in a container
+	subMounts     []string // see [staticpod.Container.SubMounts]
+	containerUser string   // the static pod's runAsUser, or the --user of the unit's container
+	unitImage     string   // the image, if the unit runs etcd in a container
 }
 
 // mainName is the usual name of etcd's unit or manifest.
@@ -198,7 +199,8 @@ func (s *Setup) readManifest() error {
 	s.Image = c.Image
 	s.volumes = c.Mounts
 	s.probes = c.Probes
-	s.podUser = c.User
+	s.subMounts = c.SubMounts
+	s.containerUser = c.User
 	return nil
 }
 
@@ -211,7 +213,7 @@ func (s *Setup) Value(name string) string {
 // User returns the name or the id of the user as which the unit or the manifest runs etcd. It returns "" for root, and if the
 // files do not tell: a unit's User= does not apply inside a container, and systemd chooses a dynamic user at each start.
 func (s *Setup) User() string {
-	user := s.podUser
+	user := s.containerUser
 	if s.Unit != nil && !s.InContainer() && !s.HasDynamicUser() {
 		user = s.Unit.Setting("User")
 	}

@@ -123,3 +123,25 @@ func TestAUnitWithoutFlagsGetsADropIn(t *testing.T) {
 		t.Errorf("edits: %q", edits)
 	}
 }
+
+func TestUser(t *testing.T) {
+	const pod = "-- etc/kubernetes/manifests/etcd.yaml --\nspec:\n  containers: [{name: etcd, image: etcd, command: [etcd]}]\n"
+	unit := func(lines string) string { return "-- etc/systemd/system/etcd.service --\n[Service]\n" + lines + "\n" }
+
+	for files, want := range map[string]string{
+		unit("ExecStart=/bin/etcd"):                                         "",
+		unit("User=root\nExecStart=/bin/etcd"):                              "",
+		unit("User=etcd\nExecStart=/bin/etcd"):                              "etcd",
+		unit("User=etcd\nExecStart=/bin/start.sh"):                          "etcd",
+		unit("User=etcd\nDynamicUser=yes\nExecStart=/bin/etcd"):             "",
+		unit("User=ops\nExecStart=/bin/docker run example.com/etcd:v3"):     "",
+		unit("ExecStart=/bin/docker run --user 1001:0 example.com/etcd:v3"): "1001",
+		unit("ExecStart=/bin/docker run -u nonroot example.com/etcd:v3"):    "",
+		pod: "",
+		pod + "  securityContext: {runAsUser: 1001}\n": "1001",
+	} {
+		if got := etcdflags.OfHost(hostWith(t, files, "\n")).User(); got != want {
+			t.Errorf("%s: user %q, want %q", files, got, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package etcdflags
 import (
 	"cmp"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -28,8 +29,13 @@ func (s *Setup) OnHost(name string) string {
 // InContainer reports whether etcd runs in a container, and so sees only the host's files that are mounted into it.
 func (s *Setup) InContainer() bool { return s.volumes != nil }
 
-// VolumeAt returns the source of the volume that is mounted at exactly this directory of etcd's container, or "".
-func (s *Setup) VolumeAt(dir string) string { return s.volumes[path.Clean(dir)] }
+// VolumeAt returns the source of the volume that is mounted as a whole at exactly this directory of etcd's container, or "".
+func (s *Setup) VolumeAt(dir string) string {
+	if slices.Contains(s.subMounts, path.Clean(dir)) {
+		return ""
+	}
+	return s.volumes[path.Clean(dir)]
+}
 
 // currentDir returns etcd's working directory, or "" if unknown.
 //

@@ -2,6 +2,7 @@ package installer
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -134,18 +135,11 @@ func (c Commands) Remedy(code, usual string) string {
 		return usual
 	}
 
-	switch code {
-	case finding.QuorumLost:
+	if code == finding.QuorumLost {
 		return advice.StartMajority + "\notherwise, " + QuorumHint(i.RecoverHint())
-	case finding.AlarmCorrupt, finding.HashDiffers, finding.HistoriesDiffer, finding.TwoClusters, finding.OtherCluster:
-		if c.InPods() {
-			return usual + "\n" + i.Members
-		}
-		return usual + leavesMembers + i.Members
 	}
-
-	if c.InPods() { // etcdha can change these members, so the usual advice holds
-		return usual
+	if c.InPods() {
+		return remedyInPods(code, usual)
 	}
 
 	switch code {
@@ -153,10 +147,13 @@ func (c Commands) Remedy(code, usual string) string {
 		return i.MemberHint()
 	case finding.EvenVoters, finding.LearnerReady:
 		return i.Members
-	case finding.ZoneQuorum:
-		return usual + leavesMembers + i.Members
+	}
+
+	if code == finding.ZoneQuorum || slices.Contains(wrongData, code) {
+		usual += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
 	}
 	return usual
 }
 
-const leavesMembers = "\netcdha does not replace or remove members in this kind of cluster; "
+// wrongData lists the findings about a member that has other data than the rest.
+var wrongData = []string{finding.AlarmCorrupt, finding.HashDiffers, finding.HistoriesDiffer, finding.TwoClusters, finding.OtherCluster}

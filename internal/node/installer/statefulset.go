@@ -18,13 +18,13 @@ var statefulSet = &Installer{
 	Renew:     "renew the certificates in their Secret, then run: kubectl rollout restart statefulset NAME",
 }
 
-// serviceName matches a URL whose host is a name of cluster DNS. A pod of a StatefulSet is POD.SERVICE.NAMESPACE.svc, followed
-// by the cluster's domain or by nothing. See "DNS for Services and Pods" in the documentation of Kubernetes.
-var serviceName = regexp.MustCompile(`\.svc(\.cluster\.local)?\.?(:|/|$)|^(\w+://)?([^./]+\.){3}svc\.`)
+// serviceName matches a URL whose host is a name of cluster DNS. A pod of a StatefulSet is NAME-N.SERVICE.NAMESPACE.svc,
+// followed by the cluster's domain or by nothing. See "DNS for Services and Pods" in the documentation of Kubernetes.
+var serviceName = regexp.MustCompile(`\.svc(\.cluster\.local)?\.?(:|/|$)|^(\w+://)?[^./]+-\d+(\.[^./]+){2}\.svc\.`)
 
-// For returns the commands for the members at the given client or peer URLs. The result is c, unless the members run in
+// ForMembersAt returns the commands for the members at the given client or peer URLs. The result is c, unless the members run in
 // pods. Neither ssh nor the installer of this host can reach such members.
-func (c Commands) For(urls ...string) Commands {
+func (c Commands) ForMembersAt(urls ...string) Commands {
 	if slices.ContainsFunc(urls, serviceName.MatchString) {
 		return statefulSet.Commands()
 	}
@@ -33,3 +33,11 @@ func (c Commands) For(urls ...string) Commands {
 
 // InPods reports whether the members run in the pods of a StatefulSet.
 func (c Commands) InPods() bool { return c.manager == statefulSet }
+
+// remedyInPods is [Commands.Remedy] for members in pods. etcdha can change these members, so the usual advice holds.
+func remedyInPods(code, usual string) string {
+	if slices.Contains(wrongData, code) {
+		return usual + "\n" + statefulSet.Members
+	}
+	return usual
+}

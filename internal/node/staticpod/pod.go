@@ -28,6 +28,7 @@ type Container struct {
 	Env         []string // NAME=VALUE
 	User        string   // the id in runAsUser, or ""
 	Mounts      Mounts
+	SubMounts   []string  // the mount paths that show only a subPath of their volume
 	Probes      []url.URL // URLs of the HTTP probes, without paths
 }
 
@@ -135,6 +136,9 @@ func Parse(name string, text []byte) (*Pod, error) {
 		}
 		for _, mount := range written.VolumeMounts {
 			c.Mounts[path.Clean(mount.MountPath)] = path.Join(sources[mount.Name], mount.SubPath)
+			if mount.SubPath != "" {
+				c.SubMounts = append(c.SubMounts, path.Clean(mount.MountPath))
+			}
 		}
 		p.Containers = append(p.Containers, c)
 	}

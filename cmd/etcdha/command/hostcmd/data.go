@@ -111,7 +111,7 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	}
 
 	o.DataDir, o.WALDir, err = host.Directories(setup)
-	if user := program.User(ctx); user != "" && err == nil {
+	if user := program.User(ctx); !host.IsRoot(user) && err == nil {
 		o.Owner, err = restore.ParseOwner(user)
 	}
 	if err != nil {

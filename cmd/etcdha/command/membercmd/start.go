@@ -56,7 +56,7 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 			text = n.Environment()
 			console.Printf(r.Stderr, "   %v\n", err)
 		}
-	} else {
+	} else if !o.Commands().InPods() {
 		r.printOldHost(n)
 	}
 

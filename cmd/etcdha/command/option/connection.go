@@ -33,6 +33,7 @@ type Connection struct {
 	domain, service            string // for discovery by DNS SRV records
 	insecureDiscovery          bool
 	passwordFile, passwordText string
+	isUnattended               bool // never ask for a password
 	Hex                        bool // etcdctl's --hex: print ids as hexadecimal strings
 	isOfAPIServer              bool
 
@@ -443,7 +444,7 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 		return nil
 	}
 
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
+	if o.isUnattended || !term.IsTerminal(int(os.Stdin.Fd())) {
 		return fail.WithHint(fail.Usagef("no password for user %q", config.User), "pass --password-file, or set ETCDHA_PASSWORD")
 	}
 	password, err := console.AskSecret(ctx, "Password: ")

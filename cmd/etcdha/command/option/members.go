@@ -184,7 +184,7 @@ func (m *Cluster) ObserveLeader(ctx context.Context, c *cmdline.Call) (*membersh
 
 // CommandsFor returns the commands to suggest for an observed cluster.
 func CommandsFor(seen *membership.Observation) installer.Commands {
-	return etcdflags.OfHost("/").CommandsFor(seen.ClusterID).For(seen.Members[0].PeerURLs...)
+	return seen.WithCommands(etcdflags.OfHost("/").CommandsFor(seen.ClusterID)).Commands()
 }
 
 // ObserveOptions returns the options with which [Cluster.Observe] looks at the cluster.
@@ -236,10 +236,8 @@ To recover manually, follow this order (docs/disasters.md#by-hand):
 // WithRecoveryOrder adds the recovery steps to an error's hint if etcd is down at all of the endpoints. A member that only
 // rejects a password or a certificate needs no recovery.
 func WithRecoveryOrder(err error, endpoints []string) error {
-	commands := etcdflags.OfHost("/").CommandsFor(0).For(endpoints...)
-
-	// The name of a pod that does not run cannot be resolved, so any other error counts for pods.
-	isDown := etcdclient.Down(err) || commands.InPods() && !etcdclient.IsRejected(err)
+	commands := etcdflags.OfHost("/").CommandsFor(0).ForMembersAt(endpoints...)
+	isDown := etcdclient.Down(err) || commands.InPods() && etcdclient.DownOrUnresolved(err)
 	if !isDown {
 		return err
 	}

@@ -190,17 +190,19 @@ func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse 
 	}
 }
 
-// ObserveBriefly observes the running cluster, for a command that does not depend on it. It logs nothing, and returns nil if
-// the cluster does not answer in time. If the user has named no endpoints, it tries the given guesses first.
+// ObserveBriefly observes the running cluster, for a command that does not depend on it. It logs and asks nothing, and
+// returns nil if the cluster does not answer in time. If the user has named no endpoints, it tries the given guesses first.
 func (o *Source) ObserveBriefly(ctx context.Context, c *cmdline.Call, guesses []string) *membership.Observation {
-	// One request each finds the endpoints, the members, their quorum and their leader.
+	// Allow for four requests in a row: for the endpoints, the members, their quorum and their leader.
 	ctx, cancel := context.WithTimeout(ctx, 4*LiveTimeout)
 	defer cancel()
 
 	quiet := *c
 	quiet.Log = slog.New(slog.DiscardHandler)
-	o.Etcd.Client.CommandTimeout = min(o.Etcd.Client.CommandTimeout, LiveTimeout)
-	config, err := o.liveConfig(ctx, &quiet)
+	brief := *o
+	brief.Etcd.isUnattended = true
+	brief.Etcd.Client.CommandTimeout = min(o.Etcd.Client.CommandTimeout, LiveTimeout)
+	config, err := brief.liveConfig(ctx, &quiet)
 	if err != nil {
 		return nil
 	}

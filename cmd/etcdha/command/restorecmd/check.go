@@ -48,7 +48,7 @@ func restoreCheckCommand(o *restoreCheckOptions) *cli.Command {
 		ArgsUsage: option.FileOrID,
 		Description: `Run this command once the restored cluster is up. It checks that all members are one
 cluster, which began with the data of the snapshot. For that, it hashes the data of each
-member, and takes a temporary snapshot. The exit code is 10 if a check fails.`,
+voter, and takes a temporary snapshot. The exit code is 10 if a check fails.`,
 		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir), o.format.ResultFlag()}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.UrgentAction(checkWithResult, o),
 	}
@@ -118,7 +118,7 @@ func (o *restoreCheckOptions) report(c *cmdline.Call, src *source.Source, restor
 // withOwnDirectory adds to the hint of a failed check which data directory this host's member uses. err may be nil.
 func withOwnDirectory(err error, seen *membership.Observation) error {
 	own := etcdflags.OfHost("/")
-	isMember := memberAt(seen, peerURLsOf(own)) != nil
+	isMember := seen.MemberAt(peerURLsOf(own)) != nil
 	if fail.Hint(err) == "" || !isMember || own.DataDir() == "" {
 		return err
 	}

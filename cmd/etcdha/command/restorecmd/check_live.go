@@ -30,9 +30,8 @@ func (l *liveCluster) AgreeHash(ctx context.Context) ([]membership.Finding, erro
 	defer l.call.Waiting(func() string { return "comparing the data of the members" })()
 
 	found, err := membership.AgreeHash(ctx, l.members.Client, l.seen)
-	differs := slices.ContainsFunc(found, func(f membership.Finding) bool { return f.Code == finding.HashDiffers })
-	if differs || err == nil && len(found) == 0 {
-		return found, nil
+	if !slices.ContainsFunc(found, func(f membership.Finding) bool { return f.Code == finding.HashNotComparable }) {
+		return found, err
 	}
 
 	again, err := l.members.Observe(ctx)
@@ -57,14 +56,4 @@ func (l *liveCluster) WithSnapshot(ctx context.Context, use func(*snapshot.Verif
 		return err
 	}
 	return use(db.Verification)
-}
-
-// servingEndpoints returns the endpoints of the voters that have caught up, except for one member, which may be nil.
-func servingEndpoints(seen *membership.Observation, except *membership.Member) (endpoints []string) {
-	for _, m := range seen.Listed() {
-		if m.CaughtUp && !m.Learner && m != except {
-			endpoints = append(endpoints, m.Endpoint)
-		}
-	}
-	return endpoints
 }

@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -24,23 +23,30 @@ import (
 
 // isForOwnEtcd reports whether etcdha can say how this host's etcd gets the restored data.
 func (o *restoreOptions) isForOwnEtcd() bool {
-	isOfAnotherEtcd := slices.ContainsFunc(etcdflags.All("/"), func(other *etcdflags.Setup) bool {
-		return other.Name != o.own.Name && isSameDir(dataDirOf(o.member), other.DataDir())
-	})
 	isKnown := o.own.Path != "" && o.own.DataDir() != ""
-	return isKnown && !o.own.IsManaged() && !isOfAnotherEtcd
+	return isKnown && !o.own.IsManaged() && !o.isForAnotherEtcd()
 }
 
-// serviceOwner returns the value of [restore.Options.ServiceOwner].
-func (o *restoreOptions) serviceOwner() *restore.Owner {
-	// With --set-aside, the directory may hold the files of other programs.
-	mayBeShared := o.setAside && !isSameDir(dataDirOf(o.member), o.own.DataDir())
-	if !o.isForOwnEtcd() || o.own.User() == "" || mayBeShared {
-		return nil
+// isForAnotherEtcd reports whether the restored member is meant to run beside this host's etcd. It then has the directory of
+// another etcd, or a directory and a peer port of its own.
+func (o *restoreOptions) isForAnotherEtcd() bool {
+	dir := dataDirOf(o.member)
+	if isSameDir(dir, o.own.DataDir()) {
+		return false
 	}
 
-	owner, _ := restore.ParseOwner(o.own.User()) // for a user from LDAP, the output ends with a chown command
-	return owner
+	hasDir := func(other *etcdflags.Setup) bool { return isSameDir(dir, other.DataDir()) }
+	usualPorts := portsOf(append(peerURLsOf(o.own), host.DefaultPeerURL))
+	return slices.ContainsFunc(etcdflags.All("/"), hasDir) || !hasCommon(portsOf(o.member.PeerURLs), usualPorts)
+}
+
+func portsOf(urls []string) (ports []string) {
+	for _, raw := range urls {
+		if u, err := url.Parse(raw); err == nil {
+			ports = append(ports, u.Port())
+		}
+	}
+	return ports
 }
 
 // printOwnSteps prints the steps that start this host's etcd on the restored data.
@@ -69,7 +75,7 @@ func (o *restoreOptions) printOwnSteps(ctx context.Context, w io.Writer, r *rest
 	steps = slices.Concat(steps, edits, o.ownerSteps(dir))
 
 	if o.hasOtherMembers() {
-		start = "Once every host is restored: " + start
+		start = "Once every host is restored, and its old etcd is stopped: " + start
 	}
 	steps = append(steps, start)
 
@@ -113,6 +119,10 @@ func (o *restoreOptions) ownEdits(dir string, r *restore.Result) (steps []string
 	}
 	ownWAL, _ := o.own.WALDir()
 
+	if etcdflags.IsOn(o.own.Flags, "force-new-cluster") { // it would remove the other members
+		settings = append(settings, "--force-new-cluster=")
+	}
+
 	for _, d := range []struct{ flag, own, restored string }{{"data-dir", o.own.DataDir(), dir}, {"wal-dir", ownWAL, wal}} {
 		switch {
 		case d.own == d.restored || d.restored != "" && isSameDir(d.restored, d.own):
@@ -120,6 +130,9 @@ func (o *restoreOptions) ownEdits(dir string, r *restore.Result) (steps []string
 			steps = append(steps, o.volumeStep(d.flag, d.restored))
 		default:
 			settings = append(settings, "--"+d.flag+"="+d.restored)
+			if d.restored != "" && o.own.Unit != nil && o.own.Unit.Setting("ProtectSystem") == "strict" {
+				steps = append(steps, fmt.Sprintf("In %s, add %s to ReadWritePaths=", o.own.Path, d.restored))
+			}
 		}
 	}
 
@@ -172,9 +185,12 @@ func (o *restoreOptions) settingSteps(settings []string) (steps []string) {
 	edited := o.own
 	for _, flag := range settings {
 		name, value, _ := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
-		if next, err := edited.Set(name, value); err == nil {
+		switch next, err := edited.Set(name, value); {
+		case err == nil:
 			edited = next
-		} else {
+		case value == "":
+			steps = append(steps, fmt.Sprintf("In the settings of %s, remove --%s", o.stoppedPath(o.own.Path), name))
+		default:
 			steps = append(steps, fmt.Sprintf("In the settings of %s, set --%s=%s", o.stoppedPath(o.own.Path), name, text.Quote(value)))
 		}
 	}
@@ -186,40 +202,4 @@ func (o *restoreOptions) settingSteps(settings []string) (steps []string) {
 		steps = append(steps, step)
 	}
 	return steps
-}
-
-// ownerSteps returns the steps that let etcd's user open the restored data in dir.
-func (o *restoreOptions) ownerSteps(dir string) (steps []string) {
-	user := o.own.User()
-	if user == "" {
-		return nil
-	}
-
-	wanted, err := restore.ParseOwner(user)
-	if err != nil || statOf(filepath.Join(dir, "member")).Uid != uint32(wanted.UID) {
-		line := "chown -R " + text.Quote(user) + " " + text.Quote(dir)
-		if o.member.WALDir != "" {
-			line += " " + text.Quote(o.member.WALDir)
-		}
-		steps = append(steps, "etcd runs as the user "+user+", who does not own the restored files. As root:\n"+line)
-	}
-
-	// A container reaches its volume without passing through the host's directories.
-	for parent := filepath.Dir(dir); err == nil && parent != "/" && !o.own.InContainer(); parent = filepath.Dir(parent) {
-		st := statOf(parent)
-		isOfUser := st.Uid == uint32(wanted.UID) || st.Gid == uint32(wanted.GID) && st.Mode&0o010 != 0
-		if !isOfUser && st.Mode&0o001 == 0 {
-			steps = append(steps, fmt.Sprintf("The user %s may be unable to enter %s. Allow that, or restore elsewhere.", user, parent))
-		}
-	}
-	return steps
-}
-
-// statOf returns the owner and the mode of a file, or zeros if it cannot be read.
-func statOf(name string) *syscall.Stat_t {
-	info, err := os.Stat(name)
-	if err != nil {
-		return new(syscall.Stat_t)
-	}
-	return info.Sys().(*syscall.Stat_t)
 }

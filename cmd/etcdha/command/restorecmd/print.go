@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
@@ -129,7 +130,7 @@ func isRemote(rawURL string) bool {
 // printStart prints the restore commands for the other hosts, and then how to start the members.
 func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	w := c.Stdout
-	if !o.printServing(w, c, s) {
+	if !o.printServing(w, c, r, s) {
 		return nil
 	}
 	if err := o.printOthers(w, c, src, s); err != nil {
@@ -160,7 +161,11 @@ func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *s
 	isStandby := src.Backup == nil && src.Replayed != nil
 	if !isStandby && (len(c.Args) == 0 || !option.IsDir(c.Args[0])) {
 		check := "etcdha restore check " + text.Quote(src.Name) + o.moment.Repeat(c, src)
-		console.PrintThen(w, "Once the cluster is up:", option.AddTypedFlags(c, check))
+		when := "Once the cluster is up:"
+		if r.Report.AuthEnabled {
+			when = "Once the cluster is up, with a login that has the root role:"
+		}
+		console.PrintThen(w, when, option.AddTypedFlags(c, check))
 	}
 	return nil
 }
@@ -206,10 +211,13 @@ func printFlags(w io.Writer, o restore.Options) error {
 // printRendered writes the member's flags, manifest or unit to --out or stdout. All other output goes to stderr.
 func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	printRestored(c.Stderr, src, o, r)
-	if o.printServing(c.Stderr, c, s) {
+	if o.printServing(c.Stderr, c, r, s) {
 		if err := o.printOthers(c.Stderr, c, src, s); err != nil {
 			return err
 		}
+	} else if o.out != "" && isSameDir(filepath.Dir(o.out), staticpod.Dir) {
+		return fail.WithHint(fail.Unsafef("%s was not written, because kubelet would start etcd on the restored data", o.out),
+			"follow the steps above")
 	}
 
 	var clientURLs []string

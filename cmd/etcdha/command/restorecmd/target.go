@@ -123,7 +123,7 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 // printOthers prints the restore command for each other host of the new cluster. The commands do not need the --target file.
 func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source, s servingCluster) error {
 	members, err := types.NewURLsMap(o.member.InitialCluster)
-	if err != nil || len(members) < 2 || s.situation == isAwaited {
+	if err != nil || len(members) < 2 || s.situation == memberAwaited {
 		return err
 	}
 

@@ -228,7 +228,7 @@ groups:
     annotations:
       summary: '{{ $labels.cluster }} has no quorum.'
       description: >-
-        Nothing can be written. If a majority of the members runs, check the network between them first.
+        Nothing can be written. If a majority of the members runs, check their load and the network between them first.
         To bring the cluster back, run on one of its hosts: etcdha recover
         (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
 
