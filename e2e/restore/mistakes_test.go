@@ -100,6 +100,8 @@ type attempt struct {
 	fileOf                  map[*siteHost]savedFile // where it is not the intended one
 	keepsOld                map[*siteHost]bool      // the etcd is not pointed at the restored directory
 	leftOut, withOtherToken *siteHost
+
+	isCompacted bool // since the restore
 }
 
 func newAttempt(t *testing.T, seed uint64) *attempt {
@@ -197,6 +199,7 @@ func (a *attempt) judge() {
 	if a.random.IntN(2) == 0 {
 		a.write(h, 1)
 		a.compact(h)
+		a.isCompacted = true
 	}
 	if a.random.IntN(2) == 0 {
 		h.etcd.Kill()
@@ -252,12 +255,21 @@ func (a *attempt) canServe(h *siteHost) bool {
 	})
 }
 
+var originUnknown = regexp.MustCompile(`n/a +origin`)
+
 // check runs restore check with the endpoints of all hosts or of one, and compares its exit code with the oracle's verdict.
 func (a *attempt) check(fault error) {
 	a.t.Helper()
 	endpoints := pick(a.random, a.endpointsFlag(), "--endpoints="+a.anyHost().clientURL)
 	stdout, stderr, code := e2etest.Etcdha(a.t, "restore", "check", a.intended.path, endpoints)
 	a.t.Logf("restore check: exit %d\n%s%s", code, stdout, stderr)
+
+	// A compaction can remove all traces of an older file, unless the restore has raised the revision. The check must say so.
+	isBumped := a.isKubernetes || strings.Contains(a.flags, "--bump-revision")
+	isAtLimit := a.isCompacted && !isBumped && originUnknown.MatchString(stdout)
+	if fault != nil && isAtLimit {
+		return
+	}
 
 	if (code == 0) != (fault == nil) {
 		a.t.Errorf("restore check ends with %d, and the oracle finds: %v", code, fault)

@@ -13,7 +13,8 @@ import (
 
 // This file decides whether a cluster began with the data of a snapshot. It uses three facts:
 //
-//   - A record keeps its revision in a restore. Each record from before the restore must therefore be in the snapshot.
+//   - A record keeps its revision in a restore. Each record from before the restore must therefore be in the snapshot, and so
+//     must each key that was created before the restore.
 //   - A restore that raises the revision leaves a record without a key at the new revision. No compaction removes it.
 //   - A restore starts a new raft log, and each later revision takes at least one entry of that log.
 
@@ -25,7 +26,8 @@ type origin struct {
 
 	isCompacted bool   // the db has lost the history at start, so it lacks the records that were replaced since
 	same        int64  // number of records from before start that the snapshot also has
-	other       int64  // number of records from before start that the snapshot lacks
+	changed     int64  // number of the snapshot's keys of which the db has only a later record
+	other       int64  // number of records and keys from before start that the snapshot lacks
 	otherKey    string // the key of one of those
 	hasOldID    bool   // a present or removed member has the id of a member in the snapshot
 }
@@ -34,7 +36,7 @@ type origin struct {
 func (s *Snapshot) readOrigin(ctx context.Context, live *snapshot.Verification) (*origin, error) {
 	o := &origin{start: s.revision}
 	err := live.DB.ForEachRecord(ctx, s.revision+1, func(r dbfile.Record) error {
-		if isBump(r) {
+		if r.IsBump() {
 			o.start = r.Main
 		}
 		return nil
@@ -46,9 +48,11 @@ func (s *Snapshot) readOrigin(ctx context.Context, live *snapshot.Verification) 
 	o.isCompacted = live.Report.CompactRevision > o.start
 	err = live.DB.ForEachLiveAt(ctx, max(o.start, live.Report.CompactRevision), func(r dbfile.Record) error {
 		switch {
-		case r.Main > o.start || isBump(r):
-		case s.has(r):
+		case r.CreateRevision > o.start || r.IsBump():
+		case r.Main <= o.start && s.has(r):
 			o.same++
+		case r.Main > o.start && s.has(creationOf(r)):
+			o.changed++
 		default:
 			o.other++
 			o.otherKey = string(r.Key)
@@ -65,22 +69,25 @@ func (s *Snapshot) readOrigin(ctx context.Context, live *snapshot.Verification) 
 	return o, err
 }
 
-// isBump reports whether a record marks the revision to which a restore has raised the cluster. Only that record has no key.
-func isBump(r dbfile.Record) bool { return len(r.Key) == 0 }
-
 const (
 	// unusedHint is for a cluster that shows no sign of the restore.
-	unusedHint = "the likely cause: etcd does not use the restored directory, or has not restarted since the restore"
+	unusedHint = "the likely cause: etcd does not use the restored directory, or has not restarted since the restore\n" +
+		"a restore with the old cluster's token can look the same: docs/restore.md#what-the-check-proves"
 
 	otherDataHint = "either etcd does not use the restored directory, or another snapshot was restored\n" +
 		"if you have restored captured changes or an earlier moment, add the revision that the restore printed: --rev N"
 )
+
+// idleEntries allows for the raft entries of a few elections, restarts and compactions. A raft log that has no further entries
+// beside the writes since the snapshot's revision has begun at about that revision.
+const idleEntries = 15
 
 // compareOrigin checks that the cluster began with the data of the snapshot.
 func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 	check := snapshot.Check{Name: "origin", Verdict: snapshot.Mismatch, Hint: otherDataHint}
 	missing := s.missingKeys(o)
 	restored := s.restoredRevision(o)
+	writes := cluster.Status.Header.Revision - o.start
 
 	switch {
 	case o.hasOldID && s.isContinuedBy(cluster):
@@ -89,22 +96,25 @@ func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 	case o.other > 0:
 		check.Detail = fmt.Sprintf("the cluster began with %s that the snapshot lacks or has with other content, such as %q",
 			text.Count(o.other, "key"), o.otherKey)
-	case cluster.Status.Header.Revision-o.start > cluster.possibleWrites():
+	case writes > cluster.possibleWrites():
 		check.Detail = "the cluster began with newer data than the snapshot: its raft log is too short for its revision"
-	case missing == 0 && s.unread != nil:
+	case missing == 0 && s.readErr != nil:
 		check.Verdict = snapshot.NotComparable
 		check.Detail = fmt.Sprintf("the cluster began with %s, as the backup; their content was not compared: %v",
-			text.Count(o.same, "key"), s.unread)
+			text.Count(o.same, "key"), s.readErr)
 	case missing == 0:
 		check.Verdict = snapshot.Match
 		check.Detail = fmt.Sprintf("the cluster began with the snapshot's %s", text.Count(o.same, "key"))
-	case s.Kubernetes && restored == s.lastRecord+1: // --without deletes its objects in one further revision
+	case s.mayHaveLeftOut(o):
 		check.Verdict = snapshot.NotComparable
 		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys were found; objects were left out, as with --without", o.same, s.keys)
 	case !o.isCompacted:
 		check.Detail = fmt.Sprintf("the cluster began without %d of the snapshot's %d keys", missing, s.keys)
-	case restored != s.lastRecord:
-		check.Detail = fmt.Sprintf("the cluster was restored from revision %d, but the snapshot has revision %d", restored, s.lastRecord)
+	case restored != s.lastRecord && restored != s.lastRecord+1: // see mayHaveLeftOut
+		check.Detail = fmt.Sprintf("with a bump of %d, the cluster was restored from revision %d, but the snapshot has revision %d",
+			o.start-restored, restored, s.lastRecord)
+	case o.same+o.changed == 0 && o.start == s.revision && cluster.possibleWrites()-writes > idleEntries:
+		check.Detail = fmt.Sprintf("none of the snapshot's %d keys is in the cluster, and nothing else shows that it began with them", s.keys)
 	default:
 		check.Verdict = snapshot.NotComparable
 		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys are unchanged; the others cannot be compared, because the cluster "+
@@ -113,10 +123,20 @@ func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 	return check
 }
 
+// namedLimit is the highest number of objects that someone is assumed to name with --without, each in a flag of its own.
+const namedLimit = 10
+
+// mayHaveLeftOut reports whether the missing keys can be due to --without, which deletes objects in one further revision. The
+// next snapshot after a deletion looks the same, so only a few objects and the webhooks may be missing.
+func (s *Snapshot) mayHaveLeftOut(o *origin) bool {
+	isFew := s.missingKeys(o) <= namedLimit+s.webhooks
+	return s.Kubernetes && s.restoredRevision(o) == s.lastRecord+1 && isFew
+}
+
 // missingKeys returns how many keys of the snapshot were not found in the cluster.
 func (s *Snapshot) missingKeys(o *origin) int64 {
 	missing := max(0, s.keys-o.same)
-	if s.unread != nil && missing == 1 { // a manifest counts the record of an earlier bump as a key
+	if s.readErr != nil && missing == 1 { // a manifest counts the record of an earlier bump as a key
 		return 0
 	}
 	return missing
@@ -130,7 +150,7 @@ func (s *Snapshot) restoredRevision(o *origin) int64 {
 	bump := (raised + usual/2) / usual * usual
 
 	rest := raised - bump
-	isOtherBump := bump == 0 || rest%bumpThreshold == 0 || max(rest, -rest) > usual/10
+	isOtherBump := bump == 0 || max(rest, -rest) >= bumpThreshold
 	if isOtherBump {
 		return s.lastRecord
 	}

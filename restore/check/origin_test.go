@@ -32,6 +32,12 @@ func TestCompareOrigin(t *testing.T) {
 		"an older one, compacted": {origin{start: bumped - 20, same: 300, isCompacted: true}, 90, 99, false, snapshot.Mismatch},
 		"compacted":               {origin{start: bumped, same: 300, isCompacted: true}, 90, 99, false, snapshot.NotComparable},
 		"compacted, own bump":     {origin{start: 1000 + 123_456, same: 300, isCompacted: true}, 90, 99, false, snapshot.NotComparable},
+		"compacted, odd bump":     {origin{start: 1000 + 1<<30, same: 300, isCompacted: true}, 90, 99, false, snapshot.NotComparable},
+		"a newer one, compacted":  {origin{start: bumped + 20, same: 300, isCompacted: true}, 90, 99, false, snapshot.Mismatch},
+		"all keys changed":        {origin{start: 1000, changed: 500, isCompacted: true}, 900, 999, false, snapshot.NotComparable},
+		"all keys replaced":       {origin{start: 1000, isCompacted: true}, 900, 912, false, snapshot.NotComparable},
+		"never restored":          {origin{start: 1000, isCompacted: true}, 90, 1099, false, snapshot.Mismatch},
+		"after a mass deletion":   {origin{start: bumped + 1, same: 300}, 0, 7, false, snapshot.Mismatch},
 		"objects left out":        {origin{start: bumped + 1, same: 497}, 0, 7, false, snapshot.NotComparable},
 		"without the key":         {origin{start: bumped, same: 500}, 0, 7, true, snapshot.NotComparable},
 		"without key and data":    {origin{start: bumped, same: 400}, 0, 7, true, snapshot.Mismatch},
@@ -39,7 +45,7 @@ func TestCompareOrigin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := Snapshot{revision: 1000, lastRecord: 1000, keys: 500, raftTerm: 2, indexAhead: 200, Kubernetes: true}
 			if test.isUnread {
-				s.unread = errors.New("the backup is encrypted")
+				s.readErr = errors.New("the backup is encrypted")
 			}
 
 			header := &pb.ResponseHeader{Revision: test.origin.start + test.writes}

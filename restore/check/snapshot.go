@@ -1,6 +1,7 @@
 package check
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -27,14 +28,15 @@ type Snapshot struct {
 	raftTerm   uint64
 	indexAhead int64 // the raft index minus the revision, at the time of the snapshot
 
-	digests []uint64 // the sorted digests of the live records; see [digestOf]
-	unread  error    // why only the manifest of a backup is known, or nil
+	digests  []uint64 // the sorted digests of the live records and of their creation; see [digestOf] and [creationOf]
+	webhooks int64    // the number of admission webhook configurations
+	readErr  error    // why only the manifest of a backup is known, or nil
 
 	Kubernetes bool
 	Storage    string // the db's storage version
 }
 
-// ReadSnapshot reads and verifies a snapshot in spoolDir, for [Snapshot.Verify]. It keeps 8 bytes for each key. If a backup
+// ReadSnapshot reads and verifies a snapshot in spoolDir, for [Snapshot.Verify]. It keeps 16 bytes for each key. If a backup
 // cannot be read, for example without its key, ReadSnapshot falls back to the manifest.
 func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Snapshot, error) {
 	opened, err := src.Verify(ctx, spoolDir)
@@ -44,14 +46,14 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 	defer opened.Close()
 
 	var s *Snapshot
-	switch unread := opened.Readable(); {
-	case unread == nil:
+	switch readErr := opened.Readable(); {
+	case readErr == nil:
 		s, err = fromDB(ctx, opened)
 	case src.IsBackup():
 		s = fromManifest(src.Backup)
-		s.unread = unread
+		s.readErr = readErr
 	default:
-		err = unread
+		err = readErr
 	}
 	if err != nil || src.Backup == nil {
 		return s, err
@@ -90,16 +92,21 @@ func fromDB(ctx context.Context, opened *source.Opened) (*Snapshot, error) {
 		Kubernetes: r.Values.HasKubernetes(), Storage: r.StorageVersion,
 	}
 
-	s.digests = make([]uint64, 0, r.TotalKeys)
+	s.digests = make([]uint64, 0, 2*r.TotalKeys)
 	err := opened.DB.ForEachLive(ctx, func(record dbfile.Record) error {
-		if !isBump(record) {
-			s.digests = append(s.digests, digestOf(record))
+		if record.IsBump() {
+			return nil
+		}
+
+		s.keys++
+		s.digests = append(s.digests, digestOf(record), digestOf(creationOf(record)))
+		if bytes.Contains(record.Key, []byte("webhookconfigurations/")) {
+			s.webhooks++
 		}
 		return nil
 	})
 
 	slices.Sort(s.digests)
-	s.keys = int64(len(s.digests))
 	return s, err
 }
 
@@ -128,12 +135,19 @@ func fromManifest(b *snapshot.Backup) *Snapshot {
 
 // has reports whether a record is one of the snapshot's live records. If the backup was not read, it judges by the revision.
 func (s *Snapshot) has(r dbfile.Record) bool {
-	if s.unread != nil {
+	if s.readErr != nil {
 		return r.Main <= s.revision
 	}
 
 	_, found := slices.BinarySearch(s.digests, digestOf(r))
 	return found
+}
+
+// creationOf returns a record that stands for the creation of r's key. It stays the same until the key is deleted.
+func creationOf(r dbfile.Record) dbfile.Record {
+	created := dbfile.Record{Key: r.Key}
+	created.Main = -r.CreateRevision // no real record has a negative revision
+	return created
 }
 
 // digestOf returns a hash of the key, the value and the revision of a record.

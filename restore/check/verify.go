@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -87,7 +88,7 @@ func compareMembers(ctx context.Context, cluster *Cluster, live Live) (*snapshot
 		return nil, nil
 	case healthy > 1:
 		var err error
-		if found, err = live.AgreeHash(ctx); err != nil {
+		if found, err = compareHashes(ctx, live); err != nil {
 			return nil, err
 		}
 	}
@@ -103,4 +104,18 @@ func compareMembers(ctx context.Context, cluster *Cluster, live Live) (*snapshot
 			"to see which members differ, and what to do: etcdha member status --hash"
 	}
 	return check, nil
+}
+
+// compareHashes returns the findings about voters with different data. It fails if it finds none, but had to leave a voter out.
+func compareHashes(ctx context.Context, live Live) ([]membership.Finding, error) {
+	found, err := live.AgreeHash(ctx)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+
+	if i := slices.IndexFunc(found, func(f membership.Finding) bool { return f.Code == finding.HashDiffers }); i >= 0 {
+		return found[i:], nil
+	}
+	return nil, fail.WithHint(fmt.Errorf("compare the members: %s", found[0].Text),
+		"repeat the command in a minute; if it still fails, the hosts have probably restored different snapshots")
 }
