@@ -48,6 +48,8 @@ spec:
         # Longer elections, because many nodes share few cores.
         - --heartbeat-interval=300
         - --election-timeout=3000
+        # Cheaper logins, for the same reason. Each daemon logs in several times when it starts.
+        - --bcrypt-cost=4
         env:
         - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: ETCD_INITIAL_CLUSTER_STATE, value: new}
