@@ -265,9 +265,10 @@ func warnNotRaised(c *cmdline.Call, isKubernetes bool) {
 		return
 	}
 
-	c.Log.Warn("the revision was not raised, so clients that still watch the old cluster may silently miss writes", "hint",
-		fmt.Sprintf("restart these clients, or restore with --bump-revision %d --mark-compacted, which ends their watches with an error",
-			restore.KubernetesBump))
+	// A nightly trial has no clients, so --quiet hides this.
+	c.Note("The revision was not raised, so clients that still watch the old cluster may silently miss writes.")
+	c.Note(fmt.Sprintf("Restart them, or restore with --bump-revision %d --mark-compacted, which ends their watches with an error.",
+		restore.KubernetesBump))
 }
 
 // complete fills in the remaining options for the member. With --kubernetes, it also checks that no apiserver is running.
