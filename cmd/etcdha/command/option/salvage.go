@@ -25,6 +25,9 @@ type Salvage struct {
 	// Newest is the newest trusted backup in the stores, or nil.
 	Newest *snapshot.Backup
 
+	// HasReadStores means that no store has failed, so a nil Newest shows that they have no trusted backup.
+	HasReadStores bool
+
 	call    *cmdline.Call
 	sources *source.SalvageSources
 	opened  []io.Closer
@@ -107,6 +110,7 @@ func (s *Salvage) openStores(ctx context.Context, o *Store) error {
 		return err
 	}
 	s.Newest, err = s.sources.UseStores(ctx, stores)
+	s.HasReadStores = err == nil
 	return err
 }
 

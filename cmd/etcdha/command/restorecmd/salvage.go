@@ -72,6 +72,10 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	}
 	defer plan.Close()
 
+	if err := o.checkHasBackups(c, plan); err != nil {
+		return err
+	}
+
 	s := salvaged{Plan: plan.Plan}
 	saved := new(snapshot.Saved)
 	writes := o.out != "" || o.dryRun || c.IsTyped("store") // a store from the environment is only read, never written
@@ -106,6 +110,19 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 		o.printNext(c, s, plan.Newest)
 	}
 	return err
+}
+
+// checkHasBackups refuses a store without backups if the user has given a key to read them. Its URL is then probably mistyped,
+// and the result would be saved there without encryption.
+func (o *salvageOptions) checkHasBackups(c *cmdline.Call, plan *option.Salvage) error {
+	isEmpty := c.IsTyped("store") && plan.HasReadStores && plan.Newest == nil
+	expectsBackups := c.IsTyped("identity") || len(o.store.Identities.Value()) > 0 && !o.seal.Encrypts()
+	if !isEmpty || !expectsBackups {
+		return nil
+	}
+
+	return fail.WithHint(fail.Usagef("there is a key to decrypt backups, but the store has no backup of this cluster"),
+		"check the URL of --store, and --cluster. To save into a new store, pass --encrypt-to, and omit --identity")
 }
 
 // repeat returns this command line with its data directories and its store, encryption and signing flags. The parameter
