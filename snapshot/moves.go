@@ -3,6 +3,7 @@ package snapshot
 import (
 	"cmp"
 	"context"
+	"net"
 	"slices"
 	"time"
 
@@ -42,6 +43,11 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 			continue
 		}
 
+		// A clone keeps the host name, so IP addresses decide if both backups have some.
+		if ourIPs, theirIPs := withIPAddress(ours), withIPAddress(theirs); len(ourIPs) > 0 && len(theirIPs) > 0 {
+			ours, theirs = ourIPs, theirIPs
+		}
+
 		kept := slices.DeleteFunc(slices.Clone(ours), func(url string) bool { return !slices.Contains(theirs, url) })
 		switch {
 		case slices.ContainsFunc(kept, func(url string) bool { return !etcdclient.OnLoopback(url) }):
@@ -57,12 +63,20 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 	return place
 }
 
+// withIPAddress returns the URLs whose host is an IP address that identifies a machine.
+func withIPAddress(urls []string) []string {
+	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
+		return !slices.ContainsFunc(etcdclient.Hosts(url), func(host string) bool { return net.ParseIP(host).IsGlobalUnicast() })
+	})
+}
+
 // hasAddresses reports whether the manifest records client URLs. Earlier etcdha versions did not record them.
 func (m *Manifest) hasAddresses() bool { return len(m.origin().ClientURLs) > 0 }
 
 // HasOtherAddresses reports whether the cluster has moved to other addresses between two backups. It compares only the members
 // that are in both backups. The cluster has moved if their client URLs have changed, and none of them has kept a non-loopback
-// URL. Adding, removing or replacing members is not a move.
+// URL. If a member has IP addresses in both backups, its host names do not count. Adding, removing or replacing members is not
+// a move.
 func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 	return m.comparePlace(other) == otherPlace
 }

@@ -72,19 +72,22 @@ func TestWhatCountsAsAMove(t *testing.T) {
 		before, after string
 		isMove        bool
 	}{
-		"an added member":             {"1=a", "1=a 2=b", false},
-		"a replaced member":           {"1=a 2=b", "1=a 3=c", false},
-		"new ids":                     {"1=a", "2=b", false},
-		"one new address of two":      {"1=a 2=b", "1=a 2=c", false},
-		"one new network of two":      {"1=a,b", "1=a,c", false},
-		"unknown addresses":           {"", "1=a", false},
-		"only loopback":               {"1=127.0.0.1", "1=127.0.0.1 2=127.0.0.1", false},
-		"an address beside loopback":  {"1=localhost", "1=localhost,a", false},
-		"a copy":                      {"1=a 2=b", "1=c 2=d", true},
-		"a copy of one member":        {"1=a 2=b", "1=c", true},
-		"a copy with a new member":    {"1=a", "1=b 2=a", true},
-		"a copy that keeps loopback":  {"1=a,[::1] 2=localhost", "1=b,[::1] 2=localhost", true},
-		"a copy on another port here": {"1=localhost:1", "1=localhost:2", true},
+		"an added member":              {"1=a", "1=a 2=b", false},
+		"a replaced member":            {"1=a 2=b", "1=a 3=c", false},
+		"new ids":                      {"1=a", "2=b", false},
+		"one new address of two":       {"1=a 2=b", "1=a 2=c", false},
+		"one new network of two":       {"1=a,b", "1=a,c", false},
+		"unknown addresses":            {"", "1=a", false},
+		"only loopback":                {"1=127.0.0.1", "1=127.0.0.1 2=127.0.0.1", false},
+		"an address beside loopback":   {"1=localhost", "1=localhost,a", false},
+		"a new name at one IP address": {"1=192.0.2.1,a", "1=192.0.2.1,b", false},
+		"an IP address beside a name":  {"1=a", "1=a,192.0.2.1", false},
+		"a copy that keeps its name":   {"1=192.0.2.1,a", "1=192.0.2.9,a", true},
+		"a copy":                       {"1=a 2=b", "1=c 2=d", true},
+		"a copy of one member":         {"1=a 2=b", "1=c", true},
+		"a copy with a new member":     {"1=a", "1=b 2=a", true},
+		"a copy that keeps loopback":   {"1=a,[::1] 2=localhost", "1=b,[::1] 2=localhost", true},
+		"a copy on another port here":  {"1=localhost:1", "1=localhost:2", true},
 	} {
 		before, after := withMembers(new(snapshot.Manifest), c.before), withMembers(new(snapshot.Manifest), c.after)
 		if before.HasOtherAddresses(after) != c.isMove || after.HasOtherAddresses(before) != c.isMove {
