@@ -64,12 +64,17 @@ func (f *Finder) fromFallback(ctx context.Context, etcd etcdclient.Config) recor
 // searchFallback returns the members that respond, or an error that explains why none responds. Both results are empty if no
 // other member is known.
 func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (record, error) {
-	stored := othersWithTLS(f.readDataDir(ctx), etcd)
+	local := f.readDataDir(ctx)
+	stored := othersWithTLS(record{ClusterID: local.ClusterID, URLs: local.URLs}, etcd)
 	if found := f.probe(ctx, etcd, stored); len(found.URLs) > 0 {
 		return found, nil
 	}
 
 	backup, storeErr := f.readBackup(ctx)
+	if !listsThisHost(ctx, backup.URLs, local.OwnURLs) { // another cluster may share the store and the CA
+		backup = record{}
+	}
+
 	backup = othersWithTLS(backup, etcd)
 	if found := f.probe(ctx, etcd, backup); len(found.URLs) > 0 {
 		return found, nil
@@ -85,6 +90,22 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	}
 
 	return record{}, errors.Join(storeErr, f.diagnoseAll(ctx, etcd, all))
+}
+
+// listsThisHost reports whether one of the client URLs of a cluster belongs to this host. ownURLs are those of this host's
+// member. If they are unknown, the addresses of the host decide.
+func listsThisHost(ctx context.Context, urls, ownURLs []string) bool {
+	// Every host has the same loopback URLs, so they count only for a cluster on one host.
+	if !allOnLoopback(urls) {
+		urls = slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
+	}
+
+	if len(ownURLs) > 0 {
+		return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(ownURLs, url) })
+	}
+
+	addresses, _ := host.Addresses() // without them, no URL matches
+	return slices.ContainsFunc(urls, func(url string) bool { return host.IsAt(ctx, url, addresses) })
 }
 
 // othersWithTLS returns r with only the HTTPS URLs that are not in etcd.Endpoints. Other URLs are dropped, because their
@@ -114,11 +135,11 @@ func (f *Finder) diagnoseAll(ctx context.Context, etcd etcdclient.Config, urls [
 	return errors.Join(failures...)
 }
 
-// readDataDir returns the members that are listed in the local member's data directory. The record is empty if the
+// readDataDir returns the members that are listed in the local member's data directory. The result is empty if the
 // configuration has no member on this host.
-func (f *Finder) readDataDir(ctx context.Context) record {
+func (f *Finder) readDataDir(ctx context.Context) host.StoredMembers {
 	if f.cluster.Local == "" {
-		return record{}
+		return host.StoredMembers{}
 	}
 
 	dir := cmp.Or(f.cluster.DataDir, etcdflags.OfHost("/").DataDir(), datadir.Default)
@@ -128,9 +149,9 @@ func (f *Finder) readDataDir(ctx context.Context) record {
 	// with the same CA, for example for Kubernetes events.
 	isOfLocal := slices.ContainsFunc(stored.OwnURLs, func(own string) bool { return port(own) == port(f.cluster.Local) })
 	if !isOfLocal {
-		return record{}
+		return host.StoredMembers{}
 	}
-	return record{ClusterID: stored.ClusterID, URLs: stored.URLs}
+	return stored
 }
 
 func port(endpoint string) string { return endpoint[strings.LastIndex(endpoint, ":")+1:] }
