@@ -29,8 +29,7 @@ func TestErrorIsFinal(t *testing.T) {
 		"one joined error may pass":   {errors.Join(usage, plain), false, false},
 		"wrapped joined errors":       {fmt.Errorf("a has it, but: %w", errors.Join(damaged, plain)), false, false},
 		"marked as a whole":           {fail.As(fail.ErrUsage, errors.Join(plain, plain)), true, true},
-		"permanent":                   {fail.As(fail.ErrPermanent, plain), true, true},
-		"permanent in one store":      {errors.Join(fail.As(fail.ErrPermanent, plain), plain), false, false},
+		"a refused key":               {fail.As(fail.ErrPermanent, plain), false, false},
 		"no error":                    {nil, false, false},
 	} {
 		if got := isFinal(jobname.Snapshot, c.err); got != c.snapshot {

@@ -130,7 +130,7 @@ func stopOnPermanentError(ctx context.Context, e Elector, stop func()) {
 
 // isPermanentElectionError reports whether retrying the election after err is pointless. It applies the retry rules of the
 // snapshot job, under which a failed safety check ([fail.ErrUnsafe]) is temporary.
-func isPermanentElectionError(err error) bool { return isFinal(jobname.Snapshot, err) }
+func isPermanentElectionError(err error) bool { return needsPerson(jobname.Snapshot, err) }
 
 // lockError returns an error that explains why a job did not get the election lock.
 func lockError(e Elector, holder string, j *job) error {
@@ -190,7 +190,7 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	}
 
 	c := o.cluster
-	t := &term{opened: o, lock: lock, isConcurrent: !locked, onSuspicious: o.cluster.sendSuspicious}
+	t := &term{opened: o, lock: lock, isOnce: true, isConcurrent: !locked, onSuspicious: o.cluster.sendSuspicious}
 	if !t.allows(j.Name) {
 		return status.Record{}, c.alarmError(j.Name)
 	}

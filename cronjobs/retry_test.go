@@ -101,7 +101,41 @@ func TestDeadline(t *testing.T) {
 	})
 }
 
-// A permanent error is not retried, and its kind is recorded.
+// A store may refuse a new key for a while. The daemon retries that like any other error.
+func TestTheDaemonOutlastsARefusal(t *testing.T) {
+	tell(t, "2026-03-10T08:50:00Z", func(w *world) {
+		w.do = func(context.Context, string, Run) (string, error) {
+			if time.Now().UTC().Format(time.TimeOnly) < "09:04:00" {
+				return "", fail.As(fail.ErrPermanent, errors.New("unknown key"))
+			}
+			return "verified", nil
+		}
+
+		n := w.start("a", named("c", w.job(jobname.Verify, "0 * * * *")))
+		w.until("09:59:00")
+		n.stop()
+
+		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a, 6 tries"})
+	})
+}
+
+// A run that somebody waits for gives up on a refusal after the first attempt beyond two minutes. Other errors get more time.
+func TestOnceRetriesARefusalBriefly(t *testing.T) {
+	refusal := fail.As(fail.ErrPermanent, errors.New("unknown key"))
+
+	for err, want := range map[error]int{refusal: 5, errors.Join(refusal, errors.New("no route")): 16} {
+		tell(t, "2026-03-10T09:00:00Z", func(w *world) {
+			w.do = func(context.Context, string, Run) (string, error) { return "", err }
+
+			record, _ := w.node("job", named("c", w.job(jobname.Verify, "0 * * * *"))).Once(context.Background(), "c", jobname.Verify)
+			if record.Attempts != want {
+				t.Errorf("%v: %d attempts, want %d", err, record.Attempts, want)
+			}
+		})
+	}
+}
+
+// A final error is not retried, and its kind is recorded.
 func TestFinalErrors(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		errs := map[jobname.Name]error{

@@ -119,7 +119,7 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 			return "", fmt.Errorf("%w: %w", errInterrupted, err)
 		case limited.Err() != nil:
 			return summary, &deadlineError{r.job.Deadline, err}
-		case isFinal(r.job.Name, err) || !r.hasTime(pause):
+		case isFinal(r.job.Name, err) || !r.hasTime(pause) || r.isRefusedForGood(err):
 			return summary, err
 		}
 
@@ -142,6 +142,15 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 			return summary, err
 		}
 	}
+}
+
+// refusalLimit is how long a run of [Daemon.Once] retries a refusal. Its caller learns of the failure only when the run ends.
+const refusalLimit = 2 * time.Minute
+
+// isRefusedForGood reports whether a run of [Daemon.Once] has retried long enough for an error that only a person can fix.
+func (r *run) isRefusedForGood(err error) bool {
+	hasLasted := r.term.opened.cluster.o.Now().Sub(r.record.Started) >= refusalLimit
+	return r.term.isOnce && hasLasted && needsPerson(r.job.Name, err)
 }
 
 // logRetry logs that an attempt failed and will be retried. If a frequent job such as health was already failing, the message

@@ -28,6 +28,7 @@ const (
 type term struct {
 	opened       *openCluster
 	lock         election.Term // this instance's permission to be active; during an etcd alarm, it may be Unlocked
+	isOnce       bool          // set for a run of [Daemon.Once]
 	isConcurrent bool          // set for a run of [Daemon.Once] during which another instance may be active
 
 	// onSuspicious reports a suspicious backup. It is set only by [Daemon.Once]. A running daemon finds suspicious

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -162,29 +163,29 @@ func TestCronJobEndsAtAnExpiredCertificate(t *testing.T) {
 	cert, key := pkitest.New(t).Issue(t, "client", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 
 	config := fmt.Sprintf(`{stores: {s: {url: %q}}, clusters: [{name: prod, endpoints: %s, tls: {caFile: %q, certFile: %q, keyFile: %q},
-  stores: [s], keep: {last: 1}, jobs: {snapshot: {schedule: "@yearly", deadline: 1m}, prune: {schedule: "@yearly", deadline: 1m}}}]}`,
+  stores: [s], keep: {last: 1}, jobs: {snapshot: {schedule: "@yearly", deadline: 25s}, prune: {schedule: "@yearly", deadline: 25s}}}]}`,
 		t.TempDir(), cluster.EndpointList(), cluster.Config().CACert, cert, key)
 	for _, job := range []string{"snapshot", "prune"} {
 		log, code := runJob(t, job, config)
-		if code != 1 || strings.Contains(log, "will be retried") || strings.Contains(log, "did not get the lock") {
+		if code != 1 || strings.Contains(log, "did not get the lock") {
 			t.Errorf("%s: exit code %d\n%s", job, code, log)
 		}
 		e2etest.ExpectAll(t, log, cert+" expired on")
 	}
 }
 
-// Waiting does not create a bucket.
-func TestCronJobEndsAtAMistypedBucket(t *testing.T) {
+// The job tries again, because a refusal may pass. Its first attempt already logs the hint.
+func TestCronJobExplainsAMistypedBucketAtOnce(t *testing.T) {
 	t.Parallel()
 	cluster, s3 := e2etest.StartCluster(t, "37", 1), e2etest.StartS3(t)
 
 	config := fmt.Sprintf(`{stores: {s: {url: %q}},
-  clusters: [{name: prod, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@yearly"}}}]}`,
+  clusters: [{name: prod, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@yearly", deadline: 25s}}}]}`,
 		s3.URL("mistyped", "etcd").String(), cluster.EndpointList(), cluster.TLSKeys())
 	log, code := runJob(t, "snapshot", config)
 
-	if code != 12 || strings.Contains(log, "will be retried") {
-		t.Errorf("exit code %d\n%s", code, log)
+	if code != 12 {
+		t.Errorf("exit code %d, want 12\n%s", code, log)
 	}
-	e2etest.ExpectAll(t, log, "attempts=1", "etcdha does not create buckets")
+	e2etest.ExpectAll(t, regexp.MustCompile(`will be retried.* attempt=1 .*`).FindString(log), "etcdha does not create buckets")
 }

@@ -23,8 +23,8 @@ var (
 	ErrFindings = errors.New("findings")
 )
 
-// ErrPermanent marks a failure that a person must fix, such as a missing bucket or a rejected key. Jobs do not retry such
-// failures. The mark does not change the error's kind or exit code.
+// ErrPermanent marks a failure that a person must fix, such as a missing bucket or a rejected key. A job that runs once retries
+// such a failure only briefly.
 var ErrPermanent = errors.New("permanent failure")
 
 // As marks an error with a kind, such as [ErrUsage], without changing the message. It returns nil for a nil error.
