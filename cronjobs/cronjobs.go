@@ -75,6 +75,9 @@ type Run struct {
 	// Unlocked reports that the job runs without the election lock, because an etcd alarm blocks the lock.
 	Unlocked bool
 
+	// IsForChange reports that the job runs outside its schedule, because the voters have changed.
+	IsForChange bool
+
 	// Audited receives the result of the audit job, which is stored in the run's record. It may be nil.
 	Audited func(*status.Audit)
 

@@ -35,7 +35,8 @@ type plan struct {
 	at     time.Time // when the run begins; a time in the past means immediately
 	missed int       // number of earlier scheduled times at which the job did not run
 
-	isExtra bool // whether the run repeats a failed run outside the schedule; see [recheck]
+	isExtra     bool // whether the run repeats a failed run outside the schedule; see [recheck]
+	isForChange bool // whether the run is outside the schedule because the voters have changed
 }
 
 // planNext decides for which slot (scheduled time) a job runs next.

@@ -20,11 +20,12 @@ var errInterrupted = errors.New("the run was interrupted")
 
 // run holds the state of one scheduled run of a job, across all its attempts.
 type run struct {
-	term       *term
-	job        *job
-	record     status.Record
-	deadline   time.Time
-	nextSlotAt time.Time // when the next slot is due; zero if there is no next slot
+	term        *term
+	job         *job
+	record      status.Record
+	deadline    time.Time
+	nextSlotAt  time.Time // when the next slot is due; zero if there is no next slot
+	isForChange bool      // see [Run.IsForChange]
 	// audit is the result of the last audit attempt. It is atomic because an attempt that hangs is abandoned, and may still
 	// write its result later.
 	audit  atomic.Pointer[status.Audit]
@@ -57,7 +58,7 @@ func (t *term) run(ctx context.Context, j *job) bool {
 func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
 	c := t.opened.cluster
 	now := c.o.Now()
-	r := &run{term: t, job: j, deadline: now.Add(j.Deadline), record: status.Record{
+	r := &run{term: t, job: j, deadline: now.Add(j.Deadline), isForChange: p.isForChange, record: status.Record{
 		Format: 1, Cluster: c.config.Name, Job: j.Name, Slot: p.slot, Started: wallTime(now), Missed: p.missed,
 		Instance: c.o.Instance, Unlocked: t.lock.Unlocked, Etcdha: c.o.Version, Schedule: j.schedule()}}
 	if next := j.Schedule.Next(p.slot); !next.IsZero() {
@@ -181,7 +182,7 @@ func (r *run) try(ctx context.Context) (summary string, err error) {
 
 	r.record.Attempts++
 	o.cluster.setRunning(r.job, r.record.Started, r.record.Attempts)
-	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts,
+	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts, IsForChange: r.isForChange,
 		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.isConcurrent, Audited: r.audit.Store,
 		Saved: func(id string) { r.backup.Store(id) }, Suspicious: r.term.onSuspicious})
 }

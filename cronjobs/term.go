@@ -156,6 +156,7 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 		j.plan.isExtra = true
 	} else if c.isChangeDue(j, now) {
 		j.plan = planUnscheduled(j.last, now)
+		j.plan.isForChange = true
 	}
 
 	return j.plan, j.isLoaded || j.Name.Traits().Urgent

@@ -41,6 +41,7 @@ func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (input
 func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Backup, error) {
 	in := retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Emergency: b.Kind == KindEmergency}
 	in.Revision = b.Period().Last
+	in.IsForChange = b.IsForChange
 	if !b.Trusted() {
 		in.Lineage += " (suspicious)"
 	}

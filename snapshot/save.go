@@ -41,6 +41,8 @@ type SaveOptions struct {
 	Files     *Files             // host files to include, or nil; they require encryption
 	Emergency bool               // mark the backup as taken from a single surviving member
 
+	IsForChange bool // see [Manifest.IsForChange]
+
 	// Missing describes in words which revisions a salvaged snapshot lacks. Setting it implies Emergency.
 	Missing string
 

@@ -390,6 +390,7 @@ func (s *save) manifest(t *target) *Manifest {
 	m := newManifest(s.verified.Report)
 	m.ID = s.id
 	m.Missing = s.Missing
+	m.IsForChange = s.IsForChange
 	m.Origin = &t.origin
 	if s.Emergency {
 		m.Kind = KindEmergency

@@ -58,7 +58,9 @@ func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, expire
 
 	var inputs []retention.Backup
 	for _, b := range all {
-		inputs = append(inputs, retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Held: b.Held()})
+		inputs = append(inputs, retention.Backup{
+			ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Held: b.Held(), IsForChange: b.IsForChange,
+		})
 	}
 	stays := make(map[string]bool)
 	for _, d := range retention.Plan(inputs, e.cluster.KeepIn(e.store.name), e.Now()) {

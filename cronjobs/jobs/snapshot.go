@@ -250,6 +250,7 @@ func (s *snapshotRun) save(ctx context.Context, lacking []*openedStore) error {
 
 	o := s.saveOptions(member, lacking)
 	o.Files = s.files
+	o.IsForChange = s.run.IsForChange
 	o.Lineage = s.lineage
 	o.NewLineage = s.newLineage
 	if len(s.stored) > 0 {

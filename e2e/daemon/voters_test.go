@@ -70,6 +70,9 @@ func hasVoterCounts(t *testing.T, store, want string) func(context.Context) erro
 		for i, file := range files {
 			var manifest snapshot.Manifest
 			e2etest.ReadJSON(t, file, &manifest)
+			if manifest.IsForChange != (i > 0) {
+				t.Errorf("backup %d: is for a change: %t", i, manifest.IsForChange)
+			}
 			for _, m := range manifest.Members {
 				if !m.Learner {
 					counts[i]++

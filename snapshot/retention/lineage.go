@@ -3,6 +3,7 @@ package retention
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -28,11 +29,40 @@ func (l lineage) newest(has func(*Decision) bool) *Decision {
 }
 
 func (l lineage) decide(p Policy, now time.Time) {
+	newestProven := l.keepByPolicy(p, now)
+	l.keepDisplaced(p, now)
+	l.keepDuplicates()
+	l.explain(newestProven)
+}
+
+// keepDisplaced keeps the backups that the policy would keep if no backup had been taken for a change of members.
+func (l lineage) keepDisplaced(p Policy, now time.Time) {
+	usual := l.where(func(d *Decision) bool { return !d.IsForChange })
+	if len(usual) == len(l) {
+		return
+	}
+
+	var alone lineage
+	for _, d := range usual {
+		alone = append(alone, &Decision{Backup: d.Backup})
+	}
+	alone.keepByPolicy(p, now)
+
+	for i, d := range usual {
+		d.KeepLog = d.KeepLog || alone[i].KeepLog
+		if !d.Keep && alone[i].Keep {
+			d.keep(strings.Join(alone[i].Reasons, ", ") + " (apart from the backups for changes of members)")
+		}
+	}
+}
+
+// keepByPolicy marks the backups to keep. It returns the newest backup that has passed a later verification or a test
+// restore, or nil.
+func (l lineage) keepByPolicy(p Policy, now time.Time) (newestProven *Decision) {
 	dated := l.where(func(d *Decision) bool { return !d.Started.IsZero() && !d.Started.After(now) })
 	ordinary := dated.where(func(d *Decision) bool { return !d.Emergency })
 	sound := ordinary.where(func(d *Decision) bool { return !d.failed() })
-	// newestProven is nil if none of these backups has passed a later verification or a test restore.
-	newestProven := sound.newest((*Decision).passed)
+	newestProven = sound.newest((*Decision).passed)
 
 	l.keepProtected(now)
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
@@ -66,8 +96,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	// loop above, so that the loop does not set KeepLog on such a backup. A change log can be shortened only from its
 	// start, so KeepLog on that backup would retain 30 days of changes.
 	l.keepBeforeMoves()
-	l.keepDuplicates()
-	l.explain(newestProven)
+	return newestProven
 }
 
 // keepProtected keeps the backups that are held, are locked, or have no valid date.

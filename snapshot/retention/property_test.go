@@ -14,7 +14,7 @@ import (
 // check checks the invariants of every plan.
 func check(h history, d dice) error {
 	for _, property := range []func(history, dice) error{
-		complete, orderly, reasoned, settled, indifferent, generous, separate, asTheOracleSays,
+		complete, orderly, reasoned, settled, indifferent, generous, separate, asTheOracleSays, onlyAdded,
 	} {
 		if err := property(h, d); err != nil {
 			return err
@@ -123,6 +123,31 @@ func separate(h history, _ dice) error {
 		}
 	}
 	return nil
+}
+
+// onlyAdded checks that backups for changes of members displace no other backup, and that the plan with them is settled.
+func onlyAdded(h history, d dice) error {
+	with := history{slices.Clone(h.backups), h.policy, h.now}
+	without := history{nil, h.policy, h.now}
+	for i, b := range h.backups {
+		if d.IntN(3) == 0 {
+			with.backups[i].IsForChange = true
+		} else {
+			without.backups = append(without.backups, b)
+		}
+	}
+
+	plan := with.plan()
+	for _, wanted := range without.plan() {
+		isKept := func(d retention.Decision) bool {
+			hasLog := d.KeepLog || !wanted.KeepLog
+			return d.Backup == wanted.Backup && d.Keep && hasLog
+		}
+		if wanted.Keep && !slices.ContainsFunc(plan, isKept) {
+			return fmt.Errorf("onlyAdded: %s is displaced", describe(wanted))
+		}
+	}
+	return settled(with, d)
 }
 
 func backupsOf(plan []retention.Decision) []retention.Backup {

@@ -7,7 +7,7 @@
 //     rehearsed backup, and the backup with the highest revision.
 //   - A plan never removes a backup that is held, locked or dated in the future, or the last
 //     backup before the members' addresses changed.
-//   - A backup that has failed or has a wrong date never displaces another backup.
+//   - A backup that has failed, has a wrong date, or was taken for a change of members never displaces another backup.
 //   - Lineages do not affect each other.
 //   - After a plan was applied, the next plan with the same policy removes nothing more.
 //   - If [Policy.Check] refuses the policy, every backup is kept.
@@ -46,6 +46,9 @@ type Backup struct {
 	// the later backups may come from a clone of the machine instead of the original.
 	IsBeforeMove bool
 
+	// IsForChange is true if etcdha took the backup by itself, before or after a change of members.
+	IsForChange bool
+
 	// LogUntil is the time up to which the change log holds every change made after this backup. It is zero if no change
 	// log continues the backup. Backups with the same LogUntil are continued by the same gapless part of the log.
 	LogUntil time.Time
@@ -79,6 +82,8 @@ type Decision struct {
 //
 // Three ordinary backups are always kept: the newest, the newest re-verified, and the newest rehearsed. If such a
 // backup has failed any check, the newest backup of the same category that has not failed is kept as well.
+//
+// A backup is also kept if it would be kept without the backups that have [Backup.IsForChange].
 //
 // The change log is kept after the backups that [Policy.Moments] selects. It is also kept after the two newest kept
 // backups that have not failed: if the newest turns out to be damaged, the second can restore the same moments. A
@@ -124,6 +129,7 @@ func newestFirst(a, b Decision) int {
 		b.LogUntil.Compare(a.LogUntil),
 		cmp.Compare(b.Revision, a.Revision),
 		compareBool(a.IsBeforeMove, b.IsBeforeMove),
+		compareBool(a.IsForChange, b.IsForChange),
 	)
 }
 
