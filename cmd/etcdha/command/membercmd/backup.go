@@ -27,8 +27,8 @@ type backupOptions struct {
 	seal     option.Seal
 	store    option.Store
 
-	save          backupFunc // nil until the stores are open
-	hasTriedFirst bool       // the backup before the first step was already attempted
+	save          func(_ context.Context, _ etcdclient.Config, isUnasked bool) error // nil until the stores are open
+	hasTriedFirst bool                                                               // the backup before the first step was already attempted
 }
 
 const backupStep = "take a backup"
@@ -73,7 +73,8 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 
 	return func(ctx context.Context, config etcdclient.Config) error {
 		o.hasTriedFirst = true
-		return o.tolerate(ctx, c, "the backup has failed", fail.WithHint(o.save(ctx, config), "--no-backup skips the backup"))
+		err := o.save(ctx, config, !o.isWanted())
+		return o.tolerate(ctx, c, "the backup has failed", fail.WithHint(err, "--no-backup skips the backup"))
 	}, nil
 }
 
@@ -123,7 +124,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 
 	err := o.open(ctx, c)
 	if err == nil {
-		err = o.save(ctx, config)
+		err = o.save(ctx, config, !o.store.IsTyped(c))
 	}
 	if err == nil {
 		return nil
@@ -141,10 +142,12 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 	return nil
 }
 
+// isWanted reports whether the change depends on the backup before it.
+func (o *backupOptions) isWanted() bool { return o.isRequired || !o.store.IsImplied() }
+
 // tolerate turns an error into a warning if the user has not asked for a backup.
 func (o *backupOptions) tolerate(ctx context.Context, c *cmdline.Call, warning string, err error) error {
-	isWanted := o.isRequired || !o.store.IsImplied()
-	if err == nil || ctx.Err() != nil || isWanted {
+	if err == nil || ctx.Err() != nil || o.isWanted() {
 		return err
 	}
 	c.Log.Warn(warning, "error", err)
@@ -180,9 +183,15 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 
 	// NewWriter can fail only if it is given a list of files, and the list is nil here.
 	writer, _ := o.store.Settings.NewWriter(c, nil)
-	o.save = func(ctx context.Context, config etcdclient.Config) error {
+	o.save = func(ctx context.Context, config etcdclient.Config, isUnasked bool) error {
 		fmt.Fprintln(c.Stderr, "-> "+backupStep)
+		writer.IsUnasked = isUnasked
 		kept, err := TakeBackup(ctx, writer, config, s)
+		if errors.Is(err, option.ErrOtherLineage) {
+			fmt.Fprintf(c.Stderr, "   no backup was taken: %v\n   if this cluster has replaced that one, run: etcdha snapshot save\n", err)
+			return nil
+		}
+
 		for _, backup := range kept {
 			fmt.Fprintf(c.Stderr, "   backup %s\n", backup)
 		}

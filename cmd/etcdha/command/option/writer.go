@@ -19,6 +19,10 @@ type Writer struct {
 	// way.
 	Fails bool
 
+	// IsUnasked makes SaveFrom skip a store that does not answer soon, and return [ErrOtherLineage] unless the backup continues
+	// those in the stores.
+	IsUnasked bool
+
 	contents backup.Contents
 	areTyped bool
 	settings Settings
@@ -58,6 +62,12 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 	s.Member, err = ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false)
 	if err != nil {
 		return nil, err
+	}
+
+	if w.IsUnasked {
+		if s.Catalogs, err = storesToContinue(ctx, s); err != nil {
+			return nil, err
+		}
 	}
 	return w.Save(ctx, s, EndpointsOf(cluster))
 }
