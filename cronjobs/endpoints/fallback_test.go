@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -81,4 +82,32 @@ func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
+}
+
+// A member without a leader still answers, but grants no lock.
+func TestASingleRunLooksBeyondAMemberWithoutALeader(t *testing.T) {
+	t.Setenv(stateVariable, t.TempDir())
+	members := etcdtest.Cluster(t, throwaway.Options{Members: 2})
+	etcd := members.Config()
+	etcd.Endpoints = []string{members.Members[0].ClientURL}
+
+	cluster := &config.Cluster{Name: "production", Endpoints: etcd.Endpoints}
+	cluster.CACert = etcd.CACert
+	f := NewFinder(cluster, slog.New(slog.DiscardHandler))
+
+	hasLooked := false
+	f.UseFallback(func(context.Context) (string, []string, error) {
+		hasLooked = true
+		return "", nil, nil
+	})
+
+	if f.Complete(t.Context(), etcd); hasLooked {
+		t.Fatal("it looks for others although the member has a leader")
+	}
+
+	members.KillMember(members.Members[1])
+	wait.Until(t, "the finder looks for others", func(ctx context.Context) error {
+		f.Complete(ctx, etcd)
+		return wait.That(hasLooked, "it uses only the member")
+	})
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -62,7 +63,14 @@ func (f *Finder) Known() []string {
 func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string {
 	sources := f.sources(etcd)
 	hasOthers := len(sources) > 0 || f.fallback != nil
-	if !hasOthers || len(f.probe(ctx, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
+
+	// A daemon has learned the other members before its own is cut off from them. A single run has to look for them.
+	asking := ctx
+	if f.fallback != nil {
+		asking = clientv3.WithRequireLeader(ctx)
+	}
+
+	if !hasOthers || len(f.probe(asking, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
 		return etcd.Endpoints
 	}
 	return slices.Concat(f.firstAnswering(ctx, etcd, sources).URLs, etcd.Endpoints)
