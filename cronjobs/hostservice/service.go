@@ -56,7 +56,7 @@ PrivateUsers=no
 const environmentDropIn = "# Written by etcdha init.\n[Service]\nEnvironmentFile=-" + environmentFile + "\n"
 
 // Prepare installs the unit, and gives the service access to the files and stores in a configuration. dirs lists the
-// paths of the directory stores. A running service is restarted only if its unit or its permissions have changed.
+// paths of the directory stores. A running service is restarted only if its unit, its permissions or its binary have changed.
 func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) error {
 	if err := s.installUnit(ctx); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 		return err
 	}
 
-	if !changed && !homesShown {
+	if !changed && !homesShown && !host.RunsReplacedProgram(ctx, "etcdha") {
 		return nil
 	}
 	return s.Shell(ctx, applyUnit)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
@@ -193,6 +194,17 @@ func properties(ctx context.Context, unit string) map[string]string {
 		all[name] = value
 	}
 	return all
+}
+
+// RunsReplacedProgram reports whether the file of a unit's main process has been replaced since it started, as in an upgrade.
+func RunsReplacedProgram(ctx context.Context, unit string) bool {
+	return hasReplacedProgram(properties(ctx, unit)["MainPID"])
+}
+
+func hasReplacedProgram(pid string) bool {
+	link := "/proc/" + pid + "/exe"
+	running, err := os.Stat(link) // this works even if the file has no name any more
+	return err == nil && running.Sys().(*syscall.Stat_t).Nlink == 0
 }
 
 // RestartRunning restarts the units that are not stopped, without waiting for them.
