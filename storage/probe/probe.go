@@ -28,8 +28,14 @@ const (
 	// roundTrips is the number of small objects that are written and read back, one after another.
 	roundTrips = 5
 
-	// bulkSize is the size in bytes of the object that measures throughput. It is large enough to be uploaded in several parts.
+	// bulkSize is the size in bytes of the largest object that measures throughput. It is uploaded in several parts.
 	bulkSize = 32 << 20
+
+	// Each object that measures throughput is this many times larger than the one before.
+	growth = 8
+
+	// transferTime is the longest that the next of these objects may be expected to take.
+	transferTime = 20 * time.Second
 )
 
 // Options configures [Run].
@@ -227,7 +233,8 @@ func (p *prober) checkListing(ctx context.Context) (string, error) {
 	return "an object is listed as soon as it exists", nil
 }
 
-// measureThroughput measures the upload and download speed with a large, incompressible object.
+// measureThroughput measures the upload and download speed with incompressible objects. They grow for as long as the store
+// is fast enough.
 func (p *prober) measureThroughput(ctx context.Context) (string, error) {
 	if err := p.requireUnlocked(ctx); err != nil {
 		return "", err
@@ -235,19 +242,25 @@ func (p *prober) measureThroughput(ctx context.Context) (string, error) {
 
 	data := make([]byte, bulkSize)
 	_, _ = mathrand.NewChaCha8([32]byte{1}).Read(data) // never fails
-	key := path.Join(p.prefix, "bulk")
 
-	start := p.Now()
-	if err := p.store.Put(ctx, key, sized{bytes.NewReader(data)}); err != nil {
-		return "", err
+	for size := bulkSize / (growth * growth); ; size *= growth {
+		key := path.Join(p.prefix, fmt.Sprint("bulk-", size))
+
+		start := p.Now()
+		if err := p.store.Put(ctx, key, sized{bytes.NewReader(data[:size])}); err != nil {
+			return "", err
+		}
+
+		put := p.Now()
+		if err := p.checkContent(ctx, key, data[:size]); err != nil {
+			return "", err
+		}
+
+		end := p.Now()
+		if size == bulkSize || end.Sub(start)*growth > transferTime {
+			return fmt.Sprintf("%s up, %s down", rate(size, put.Sub(start)), rate(size, end.Sub(put))), nil
+		}
 	}
-
-	put := p.Now()
-	if err := p.checkContent(ctx, key, data); err != nil {
-		return "", err
-	}
-
-	return fmt.Sprintf("%s up, %s down", rate(put.Sub(start)), rate(p.Now().Sub(put))), nil
 }
 
 // requireUnlocked returns an error if the store locks objects. A large test object could not be deleted from such a store.
@@ -273,8 +286,12 @@ type sized struct{ *bytes.Reader }
 
 func (s sized) MaxSize() int64 { return s.Size() }
 
-func rate(took time.Duration) string {
-	return fmt.Sprintf("%.0f MiB/s", bulkSize/(1<<20)/max(took.Seconds(), 1e-3))
+func rate(size int, took time.Duration) string {
+	kib := float64(size>>10) / max(took.Seconds(), 1e-3)
+	if kib < 1<<10 {
+		return fmt.Sprintf("%.0f KiB/s", kib)
+	}
+	return fmt.Sprintf("%.0f MiB/s", kib/(1<<10))
 }
 
 // checkRemoval tests whether objects can be deleted, which pruning requires. A missing permission is not fatal, because

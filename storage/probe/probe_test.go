@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net/url"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,7 +83,7 @@ func TestStoresThatReportFalseSuccess(t *testing.T) {
 		{"no writer wins", storagetest.Put, 0, storagetest.Fail(storage.ErrExist), "create race", "and all of them failed"},
 		{"writers are refused", storagetest.Put, 0, storagetest.Fail(errDown), "create race", "store is down"},
 		{"a listing lags behind", storagetest.List, 2, storagetest.Truncate(0), "listing", "is not listed"},
-		{"a large object is cut", storagetest.Open, 8, storagetest.Truncate(1 << 20), "throughput", "different content"},
+		{"a large object is cut", storagetest.Open, 9, storagetest.Truncate(1 << 20), "throughput", "different content"},
 		{"what is removed stays", storagetest.Delete, 1, storagetest.Lie(), "removal", "can still be opened"},
 	}
 	for _, test := range rounds.Of(tests, tests[2:4]) { // with -short, only faults of concurrent writers
@@ -197,3 +199,43 @@ func (locked) Lock(context.Context, string) (string, error) { return "until 2030
 type unlocked struct{ storage.Store }
 
 func (unlocked) Lock(context.Context, string) (string, error) { return "", nil }
+
+// slowLink is a store whose uploads advance a clock.
+type slowLink struct {
+	storage.Store
+	bytesPerSecond int64
+	elapsed        atomic.Int64 // in nanoseconds
+}
+
+func (s *slowLink) Put(ctx context.Context, key string, r io.Reader) error {
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+
+	s.elapsed.Add(int64(len(data)) * int64(time.Second) / s.bytesPerSecond)
+	return s.Store.Put(ctx, key, bytes.NewReader(data))
+}
+
+func TestTheSpeedOfASlowStoreIsMeasuredInTime(t *testing.T) {
+	for bytesPerSecond, want := range map[int64]string{100 << 10: "100 KiB/s up", 256 << 10: "256 KiB/s up", 2 << 20: "2 MiB/s up"} {
+		store := &slowLink{Store: openDir(t), bytesPerSecond: bytesPerSecond}
+
+		details := make(map[string]string)
+		err := probe.Run(t.Context(), store, probe.Options{
+			Now:    func() time.Time { return time.Unix(0, store.elapsed.Load()) },
+			Random: bytes.NewReader(make([]byte, 8)),
+			Found:  func(f storage.Finding) { details[f.Name] = f.Detail },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if !strings.HasPrefix(details["throughput"], want) {
+			t.Errorf("throughput is %q, want %q", details["throughput"], want)
+		}
+		if took := time.Duration(store.elapsed.Load()); took > 25*time.Second {
+			t.Errorf("at %s, the test takes %s, want at most 25s", want, took)
+		}
+	}
+}
