@@ -71,10 +71,8 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	}
 
 	backup, storeErr := f.readBackup(ctx)
-	if !listsThisHost(ctx, backup.URLs, local.OwnURLs) { // another cluster may share the store and the CA
-		backup = record{}
-	}
-
+	addresses, _ := host.Addresses() // without them, only the data directory shows this host's member
+	backup.URLs = peersOfThisHost(ctx, backup.URLs, local.OwnURLs, addresses)
 	backup = othersWithTLS(backup, etcd)
 	if found := f.probe(ctx, etcd, backup); len(found.URLs) > 0 {
 		return found, nil
@@ -92,20 +90,24 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	return record{}, errors.Join(storeErr, f.diagnoseAll(ctx, etcd, all))
 }
 
-// listsThisHost reports whether one of the client URLs of a cluster belongs to this host. ownURLs are those of this host's
-// member. If they are unknown, the addresses of the host decide.
-func listsThisHost(ctx context.Context, urls, ownURLs []string) bool {
-	// Every host has the same loopback URLs, so they count only for a cluster on one host.
-	if !allOnLoopback(urls) {
+// peersOfThisHost returns the client URLs of a cluster's other members. It returns none unless this host has a member of that
+// cluster, because another cluster may share the store and the CA. ownURLs are those of this host's member, or nil if unknown.
+func peersOfThisHost(ctx context.Context, urls, ownURLs, addresses []string) []string {
+	isOwn := func(url string) bool { return slices.Contains(ownURLs, url) }
+	if len(ownURLs) == 0 {
+		if allOnLoopback(urls) { // all members are on this host
+			return urls
+		}
+		isOwn = func(url string) bool { return host.IsAt(ctx, url, addresses) }
+	}
+
+	if !allOnLoopback(urls) { // every host has the same loopback URLs
 		urls = slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
 	}
-
-	if len(ownURLs) > 0 {
-		return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(ownURLs, url) })
+	if !slices.ContainsFunc(urls, isOwn) {
+		return nil
 	}
-
-	addresses, _ := host.Addresses() // without them, no URL matches
-	return slices.ContainsFunc(urls, func(url string) bool { return host.IsAt(ctx, url, addresses) })
+	return slices.DeleteFunc(slices.Clone(urls), isOwn)
 }
 
 // othersWithTLS returns r with only the HTTPS URLs that are not in etcd.Endpoints. Other URLs are dropped, because their

@@ -68,18 +68,19 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 	const loopback, first, second = "https://127.0.0.1:2379", "https://203.0.113.1:2379", "https://203.0.113.2:2379"
 
-	for name, c := range map[string]struct {
-		inBackup, own []string
-		want          bool
-	}{
-		"a member":                            {[]string{first, second}, []string{second}, true},
-		"a test cluster":                      {[]string{first}, []string{second}, false},
-		"only loopback in common":             {[]string{first, loopback}, []string{second, loopback}, false},
-		"no data, and other addresses":        {[]string{first, loopback}, nil, false},
-		"no data, and a cluster on this host": {[]string{loopback}, nil, true},
+	addresses := []string{"127.0.0.1", "203.0.113.2"}
+
+	for name, c := range map[string]struct{ inBackup, own, want []string }{
+		"a member":                     {[]string{first, second}, []string{second}, []string{first}},
+		"a member without data":        {[]string{first, second}, nil, []string{first}},
+		"a test cluster":               {[]string{first}, []string{second}, nil},
+		"only loopback in common":      {[]string{first, loopback}, []string{second, loopback}, nil},
+		"no data, and other addresses": {[]string{first, loopback}, nil, nil},
+		"another etcd on this host":    {[]string{second}, nil, nil},
+		"a cluster on loopback":        {[]string{loopback}, nil, []string{loopback}},
 	} {
-		if got := listsThisHost(t.Context(), c.inBackup, c.own); got != c.want {
-			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		if got := peersOfThisHost(t.Context(), c.inBackup, c.own, addresses); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
