@@ -24,7 +24,7 @@ type run struct {
 	job         *job
 	record      status.Record
 	deadline    time.Time
-	nextSlotAt  time.Time // when the next slot is due; zero if there is no next slot
+	nextSlotAt  time.Time // start of the next scheduled run, or the zero time if there is none
 	isForChange bool      // see [Run.IsForChange]
 	// audit is the result of the last audit attempt. It is atomic because an attempt that hangs is abandoned, and may still
 	// write its result later.

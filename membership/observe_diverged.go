@@ -17,7 +17,7 @@ import (
 type divergence struct {
 	text string
 
-	// majority lists a majority of the voters whose revisions agree. It is empty if there is no such majority.
+	// majority holds the IDs of the voters whose revisions agree. It is empty unless they are more than half of all voters.
 	majority []quorum.ID
 
 	// minority lists the members whose revisions differ from those of the majority.
@@ -44,8 +44,8 @@ func (earlier revisions) lacks(a, b *answer) bool {
 
 func (earlier revisions) differ(a, b *answer) bool { return earlier.lacks(a, b) || earlier.lacks(b, a) }
 
-// findDivergence compares the members' revisions with those that they reported earlier. It returns nil if no member lacks a
-// revision that another member had reached.
+// findDivergence looks for members that have applied the whole raft log, but are below the highest revision in earlier. It
+// returns nil if there are none.
 func (l *observer) findDivergence(ctx context.Context, list *List, earlier revisions) *divergence {
 	var highest *answer
 	for _, a := range l.answers {

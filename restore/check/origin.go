@@ -157,8 +157,10 @@ func (s *Snapshot) restoredRevision(o *origin) int64 {
 	return o.start - bump
 }
 
-// isContinuedBy reports whether the cluster's raft log can be the one that the snapshot was taken from. The entries that made
-// no revision, such as elections and leases, only add up in one log. A restore keeps the revision and drops the entries.
+// isContinuedBy reports whether the cluster may still use the raft log that it had at the time of the snapshot.
+//
+// Elections and leases raise the raft index but not the revision, so the difference between the two grows over time. A restore
+// resets the index and keeps the revision, which makes that difference smaller.
 func (s *Snapshot) isContinuedBy(cluster *Cluster) bool {
 	status := cluster.Status
 	return status.RaftTerm >= s.raftTerm && int64(status.RaftIndex)-status.Header.Revision >= s.indexAhead
