@@ -90,8 +90,6 @@ func (c *capture) awaitStore(ctx context.Context) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, putTimeout)
-	defer cancel()
 	if err := c.log.CheckWrites(ctx, c.rejectedBytes); err != nil {
 		return fmt.Errorf("cannot store revisions after %d: %w", c.status.Revision, err)
 	}

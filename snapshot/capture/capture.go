@@ -204,6 +204,15 @@ func (c *capture) reportFailure(err error) {
 	c.report()
 }
 
+// reportSlow logs an upload that takes long, and publishes it in the status until a segment is stored.
+func (c *capture) reportSlow(err error) {
+	const hint = "the store may hang, or its link or rate-limit may be too slow for the cluster's writes"
+	c.Log.Warn("the capture is waiting for the store", "store", c.Catalog.Store.String(), "error", err, "hint", hint)
+
+	c.status.Err = fail.WithHint(err, hint)
+	c.report()
+}
+
 func (c *capture) report() {
 	if damage := c.damage.Load(); damage != nil {
 		c.status.Damage = *damage

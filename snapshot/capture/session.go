@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
@@ -21,9 +22,12 @@ const (
 	// lookupTimeout limits how long a segment waits for the TTLs of its leases. A failing cluster may never answer.
 	lookupTimeout = time.Second
 
-	// putTimeout is the timeout for storing a segment. It ends a session whose store hangs, and limits how long a
-	// stopping capture waits for its last segment.
-	putTimeout = 30 * time.Second
+	// slowUpload is how long the upload of a segment may take before the capture reports it. The upload goes on, because the
+	// link may only be slow. The store itself ends an upload that makes no progress.
+	slowUpload = 30 * time.Second
+
+	// lastUpload limits how long a stopping capture waits for its last segments.
+	lastUpload = 30 * time.Second
 
 	// maxDelay is part of the threshold for [changelog.Header.Late]. A segment is marked as late if a revision may have
 	// taken longer to arrive from etcd than maxDelay plus two segment intervals. The two intervals are added because it
@@ -69,13 +73,17 @@ func (s *session) run(ctx context.Context) error {
 	s.receivedAt = s.Now()
 	s.caughtUpAt = s.receivedAt
 
+	// Uploads outlive the session, because a segment may be the only remaining copy of the cluster's last changes.
+	uploading, cancel := timer.Lingering(ctx, lastUpload)
+	defer cancel()
+
 	requests := make(chan struct{}, 1)
 	observed := make(chan *observation, 1)
 	group, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func() error{
 		func() error { return s.watch(ctx) },
 		func() error { return s.observe(ctx, requests, observed) },
-		func() error { return s.write(ctx, requests, observed) },
+		func() error { return s.write(ctx, uploading, requests, observed) },
 		func() error { return s.maintain(ctx) },
 		func() error { return s.followAuth(ctx) },
 	} {
@@ -100,8 +108,8 @@ func (s *session) run(ctx context.Context) error {
 	return err
 }
 
-// write stores a segment once per interval, and whenever the buffer is full.
-func (s *session) write(ctx context.Context, requests chan struct{}, observed <-chan *observation) error {
+// write stores a segment once per interval, and whenever the buffer is full. When ctx ends, it stores a last segment.
+func (s *session) write(ctx, uploading context.Context, requests chan struct{}, observed <-chan *observation) error {
 	signal(requests)
 	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
@@ -130,7 +138,7 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 			o = nil
 		}
 
-		if err := s.store(ctx, segment, o); err != nil || last {
+		if err := s.store(uploading, segment, o); err != nil || last {
 			return cmp.Or(err, context.Cause(ctx))
 		}
 	}
@@ -234,13 +242,17 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	return nil
 }
 
-// append writes a segment to the log. It ignores the cancellation of ctx, because the segment may be the only remaining
-// copy of the cluster's last changes.
+// append writes a segment to the log.
 func (s *session) append(ctx context.Context, segment *changelog.Segment) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), putTimeout)
-	defer cancel()
+	slow := fmt.Errorf("the upload of revisions %d to %d has not finished after %s", segment.First, segment.Last, slowUpload)
+	upload := timer.Start(func() (struct{}, error) { return struct{}{}, s.log.Append(ctx, s.end, segment, s.Seal, s.SignKey) })
 
-	if err := s.log.Append(ctx, s.end, segment, s.Seal, s.SignKey); err != nil {
+	_, err := upload.Wait(context.WithoutCancel(ctx), 0, time.After(slowUpload))
+	if errors.Is(err, timer.ErrAbandoned) {
+		s.reportSlow(slow)
+		_, err = upload.Wait(context.WithoutCancel(ctx), 0, nil)
+	}
+	if err != nil {
 		s.rejectedBytes = segment.Stored.Size
 		return fmt.Errorf("cannot store revisions %d to %d: %w", segment.First, segment.Last, err)
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"io"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/timer"
 )
 
 // cleanUpTime is how long a Put may keep working after its context is done.
@@ -19,9 +21,7 @@ func CleanUp(ctx context.Context) (context.Context, context.CancelFunc) {
 // that was already sent. Cleaning up before the response arrives is unsafe, because the server might create the object
 // afterward.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
-	lingering, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), callerKey{}, ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(cleanUpTime, cancel) })
-	return lingering, func() { stop(); cancel() }
+	return timer.Lingering(context.WithValue(ctx, callerKey{}, ctx), cleanUpTime)
 }
 
 // callerKey is the context key under which [Lingering] stores the caller's original context.
