@@ -72,7 +72,7 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 
 	backup, storeErr := f.readBackup(ctx)
 	addresses, _ := host.Addresses() // without them, only the data directory shows this host's member
-	backup.URLs = peersOfThisHost(ctx, backup.URLs, local.OwnURLs, addresses)
+	backup.URLs = peersOfThisHost(ctx, backup.URLs, local.OwnURLs, etcd.Endpoints, addresses)
 	backup = othersWithTLS(backup, etcd)
 	if found := f.probe(ctx, etcd, backup); len(found.URLs) > 0 {
 		return found, nil
@@ -90,20 +90,24 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	return record{}, errors.Join(storeErr, f.diagnoseAll(ctx, etcd, all))
 }
 
-// peersOfThisHost returns the client URLs of a cluster's other members. It returns none unless this host has a member of that
-// cluster, because another cluster may share the store and the CA. ownURLs are those of this host's member, or nil if unknown.
-func peersOfThisHost(ctx context.Context, urls, ownURLs, addresses []string) []string {
-	isOwn := func(url string) bool { return slices.Contains(ownURLs, url) }
-	if len(ownURLs) == 0 {
-		if allOnLoopback(urls) { // all members are on this host
-			return urls
-		}
-		isOwn = func(url string) bool { return host.IsAt(ctx, url, addresses) }
-	}
-
+// peersOfThisHost returns the client URLs of a cluster's other members. It returns none unless the configured member belongs to
+// that cluster, because another cluster may share the store and the CA.
+//
+// ownURLs are those of this host's member, or nil if unknown. The member is then recognized by an address of this host, and
+// the port of an endpoint.
+func peersOfThisHost(ctx context.Context, urls, ownURLs, endpoints, addresses []string) []string {
 	if !allOnLoopback(urls) { // every host has the same loopback URLs
 		urls = slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
 	}
+
+	isOwn := func(url string) bool {
+		if len(ownURLs) > 0 {
+			return slices.Contains(ownURLs, url)
+		}
+		hasPort := slices.ContainsFunc(endpoints, func(endpoint string) bool { return port(endpoint) == port(url) })
+		return hasPort && (etcdclient.OnLoopback(url) || host.IsAt(ctx, url, addresses))
+	}
+
 	if !slices.ContainsFunc(urls, isOwn) {
 		return nil
 	}

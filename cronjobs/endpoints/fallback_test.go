@@ -35,8 +35,8 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 		want   []string
 	}{
 		"a member":              {backup: record{ClusterID: id, URLs: []string{member, silent}}, want: []string{member}},
-		"a restored cluster":    {backup: record{ClusterID: id + 1, URLs: []string{member}}, want: []string{member}},
-		"a server without TLS":  {backup: record{ClusterID: idWithoutTLS, URLs: []string{withoutTLS}}},
+		"a restored cluster":    {backup: record{ClusterID: id + 1, URLs: []string{member, silent}}, want: []string{member}},
+		"a server without TLS":  {backup: record{ClusterID: idWithoutTLS, URLs: []string{withoutTLS, silent}}},
 		"another CA":            {change: func(c *config.Cluster) { c.CACert = pkitest.New(t).File }},
 		"no verification":       {change: func(c *config.Cluster) { c.InsecureSkipVerify = true }},
 		"an endpoint elsewhere": {change: func(c *config.Cluster) { c.Endpoints = []string{"https://etcd.example:2379"} }},
@@ -45,7 +45,7 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 		cluster.CACert = etcd.CACert
 		if c.change != nil {
 			c.change(cluster)
-			c.backup = record{ClusterID: id, URLs: []string{member}}
+			c.backup = record{ClusterID: id, URLs: []string{member, silent}}
 		}
 		var log strings.Builder
 		f := NewFinder(cluster, slog.New(slog.NewTextHandler(&log, nil)))
@@ -67,6 +67,7 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 
 func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 	const loopback, first, second = "https://127.0.0.1:2379", "https://203.0.113.1:2379", "https://203.0.113.2:2379"
+	const beside = "https://127.0.0.1:3379"
 
 	addresses := []string{"127.0.0.1", "203.0.113.2"}
 
@@ -77,9 +78,11 @@ func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 		"only loopback in common":      {[]string{first, loopback}, []string{second, loopback}, nil},
 		"no data, and other addresses": {[]string{first, loopback}, nil, nil},
 		"another etcd on this host":    {[]string{second}, nil, nil},
-		"a cluster on loopback":        {[]string{loopback}, nil, []string{loopback}},
+		"a cluster on loopback":        {[]string{loopback, beside}, nil, []string{beside}},
+		"a cluster at another port":    {[]string{first, "https://203.0.113.2:3379"}, nil, nil},
+		"the same, on loopback":        {[]string{beside}, nil, nil},
 	} {
-		if got := peersOfThisHost(t.Context(), c.inBackup, c.own, addresses); !slices.Equal(got, c.want) {
+		if got := peersOfThisHost(t.Context(), c.inBackup, c.own, []string{loopback}, addresses); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

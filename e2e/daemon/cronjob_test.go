@@ -93,13 +93,14 @@ func TestCronJobBesideALearner(t *testing.T) {
 	_, err = cluster.Client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL})
 	expect.NoError(t, err)
 	expect.NoError(t, cluster.Join(learner, voter.Name+"="+voter.PeerURL+",learner="+learner.PeerURL))
-	wait.Until(t, "the learner answers", func(ctx context.Context) error {
-		_, err := cluster.Client.Status(ctx, learner.ClientURL)
-		return err
+	wait.Until(t, "the learner has committed the voter's address to its db", func(ctx context.Context) error {
+		stored := host.MembersIn(ctx, slog.New(slog.DiscardHandler), learner.DataDir, learner.ClientURL)
+		return wait.That(slices.Contains(stored.URLs, voter.ClientURL), "it has %q", stored.URLs)
 	})
 
-	log, code := runJob(t, "snapshot", fmt.Sprintf(`{stores: {s: {url: %q}}, clusters: [{name: default, endpoints: [%q], tls: %s,
-  stores: [s], jobs: {snapshot: {schedule: "@every 1s", deadline: 1m}}}]}`, store, learner.ClientURL, tls))
+	log, code := runJob(t, "snapshot", fmt.Sprintf(`{stores: {s: {url: %q}}, clusters: [{name: default, endpoints: [%[2]q], local: %[2]q,
+  dataDir: %q, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@every 1s", deadline: 1m}}}]}`,
+		store, learner.ClientURL, learner.DataDir, tls))
 	if ids := e2etest.BackupIDs(t, store); code != 0 || len(ids) != 2 {
 		t.Errorf("exit code %d, backups %q\n%s", code, ids, log)
 	}
