@@ -81,7 +81,6 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 	}
 	l.excludeBootstrapped()
 
-	newest := l.newestRevision()
 	earlier := l.revisions()
 	list, linearizable := l.chooseList(ctx)
 	if list == nil {
@@ -100,7 +99,7 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 	}
 
 	o := &Observation{At: at, ClusterID: l.clusterID, HasQuorum: linearizable, Foreign: l.foreign, isSplit: len(l.duplicates) > 0}
-	o.Conflict = cmp.Or(l.describeSplit(), l.describeBootstrapped(list, newest), l.conflict())
+	o.Conflict = cmp.Or(l.describeSplit(), l.describeBootstrapped(list, earlier), l.conflict())
 	if linearizable {
 		o.Leader, o.Committed = l.waitCaughtUp(ctx, list)
 	}

@@ -49,12 +49,14 @@ func (l *observer) isBootstrapped(id quorum.ID) bool {
 }
 
 // describeBootstrapped describes the members that have bootstrapped a cluster of their own, or returns "".
-func (l *observer) describeBootstrapped(list *List, newest answer) string {
+func (l *observer) describeBootstrapped(list *List, earlier revisions) string {
+	newest := earlier.highest(l.answers)
+
 	var words []string
 	for _, a := range l.bootstrapped {
 		words = append(words, fmt.Sprintf("%s has lost its data and bootstrapped a cluster of its own: %s is at revision %d, but %s "+
 			"had already reached %d",
-			list.label(a.id), a.endpoint, a.status.Revision, newest.endpoint, newest.status.Revision))
+			list.label(a.id), a.endpoint, a.status.Revision, newest.endpoint, earlier[newest]))
 	}
 	return strings.Join(words, "; ")
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,6 +38,11 @@ func (l *observer) revisions() revisions {
 	return all
 }
 
+// highest returns the first of the answers that has reported the highest revision.
+func (earlier revisions) highest(answers []*answer) *answer {
+	return slices.MaxFunc(answers, func(a, b *answer) int { return cmp.Compare(earlier[a], earlier[b]) })
+}
+
 // lacks reports whether member a has applied the whole raft log, but is still below the revision that b reported earlier.
 func (earlier revisions) lacks(a, b *answer) bool {
 	return a.caughtUp && a.status != nil && a.status.Revision < earlier[b]
@@ -47,12 +53,7 @@ func (earlier revisions) differ(a, b *answer) bool { return earlier.lacks(a, b) 
 // findDivergence looks for members that have applied the whole raft log, but are below the highest revision in earlier. It
 // returns nil if there are none.
 func (l *observer) findDivergence(ctx context.Context, list *List, earlier revisions) *divergence {
-	var highest *answer
-	for _, a := range l.answers {
-		if highest == nil || earlier[a] > earlier[highest] {
-			highest = a
-		}
-	}
+	highest := earlier.highest(l.answers)
 
 	var lacking []string
 	for _, a := range l.answers {

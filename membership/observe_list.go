@@ -85,16 +85,6 @@ func (l *observer) conflict() string {
 	return ""
 }
 
-// newestRevision returns a copy of the answer with the highest revision. Later status updates do not change the copy.
-func (l *observer) newestRevision() (newest answer) {
-	for _, a := range l.answers {
-		if a.status != nil && (newest.status == nil || a.status.Revision > newest.status.Revision) {
-			newest = *a
-		}
-	}
-	return newest
-}
-
 // hasNewerLog reports whether a has a newer raft log than b.
 func hasNewerLog(a, b *Status) bool {
 	if a.RaftTerm != b.RaftTerm {
