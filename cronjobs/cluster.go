@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -64,6 +65,11 @@ type lifecycle struct {
 	inFlight sync.WaitGroup
 
 	done chan struct{} // closed when the cluster has stopped completely
+
+	// candidacy is nil while this instance takes no part in the election. Only [cluster.run] uses it until done is closed.
+	candidacy *candidacy
+
+	isReplaced atomic.Bool // set before a cluster is stopped because its configuration has changed
 }
 
 // activity records which instance is active for a cluster, and what this instance is running.
@@ -146,6 +152,11 @@ func (c *cluster) start() {
 // after a pause.
 func (c *cluster) run() {
 	defer close(c.done)
+	defer func() {
+		if !c.keepsCandidacy() {
+			c.contain("election", c.resign)
+		}
+	}()
 
 	for pause := firstPause; c.accepting.Err() == nil; pause = min(2*pause, maxPause) {
 		what, err := c.runOnce()
@@ -154,6 +165,7 @@ func (c *cluster) run() {
 		}
 
 		c.log.Error("the cluster's jobs are not running", "error", err, "pause", pause)
+		c.contain("election", c.resign) // another instance may be able to run the jobs
 		c.markNotRunning(what, err)
 		c.checkActive()
 
@@ -164,6 +176,9 @@ func (c *cluster) run() {
 		}
 	}
 }
+
+// keepsCandidacy reports whether the cluster is stopping, and leaves its candidacy to its successor.
+func (c *cluster) keepsCandidacy() bool { return c.isReplaced.Load() && c.accepting.Err() != nil }
 
 // runOnce opens the worker and runs the cluster until it is stopped. On failure, it returns the error and a label that says what
 // has failed, for [status.Trouble].
@@ -216,7 +231,8 @@ func signal(ch chan struct{}) {
 }
 
 // stop stops this instance's work for the cluster, and returns when all of that work has ended. Running jobs get the given
-// grace period to finish. The election lock is released after the jobs have ended. stop may be called several times.
+// grace period to finish. The election lock is released after the jobs have ended, unless the cluster is being replaced. stop
+// may be called several times.
 func (c *cluster) stop(grace time.Duration) {
 	c.mu.Lock()
 	c.stopAccepting()

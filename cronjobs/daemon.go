@@ -85,6 +85,10 @@ type Candidate struct {
 
 	// CutOff reports whether this instance can do no work at all; see [election.Options.CutOff]. May be nil.
 	CutOff func() bool
+
+	// Stays reports whether a handover to the preferred instance would cost more than it gains; see [election.Options.Stays]. May
+	// be nil.
+	Stays func() bool
 }
 
 // Elector decides when this instance is active for one cluster. [election.Elector] implements it.

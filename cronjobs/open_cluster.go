@@ -25,12 +25,10 @@ func newOpenCluster(c *cluster, w Worker) *openCluster {
 // all these tasks have ended. If a task panics, run stops the other tasks and passes the panic on.
 func (o *openCluster) run() {
 	c := o.cluster
-	var e Elector = alwaysActive{c.o.Instance}
-	if !c.config.IsOffline() { // the election needs access to etcd
-		e = c.o.Elect(c.config, Candidate{
-			Idle: c.isIdle, Fit: c.isEligible, CutOff: c.isCutOff, Due: c.overdueTurns, Taken: func(string) {},
-		})
+	if c.candidacy == nil {
+		c.candidacy = newCandidacy(c)
 	}
+	e := c.candidacy.elector
 
 	c.mu.Lock()
 	c.elector = e
@@ -62,7 +60,12 @@ func (o *openCluster) run() {
 	if w, ok := o.worker.(reacher); ok && !isAlone {
 		startTask(func() { c.watchReach(ctx, w) })
 	}
-	startTask(func() { e.Run(ctx, o.lead) })
+	startTask(func() {
+		c.candidacy.serve(ctx, o.lead)
+		if !c.keepsCandidacy() {
+			c.resign()
+		}
+	})
 
 	wg.Wait()
 }

@@ -14,6 +14,9 @@ import (
 //
 // Reload returns when all clusters use the new configuration. The running jobs of changed or removed clusters
 // get [Options.Grace] to finish. Other clusters do not wait for these jobs.
+//
+// This instance stays active for a changed cluster if its [Elector] has the method Reconfigure(config.Cluster) bool, and that
+// method returns true.
 func (d *Daemon) Reload() (err error) {
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
@@ -44,6 +47,7 @@ func (d *Daemon) Reload() (err error) {
 	}
 	for _, c := range replaced {
 		group.Go(func() {
+			c.isReplaced.Store(true)
 			c.stop(d.o.Grace)
 			d.replace(file, c)
 		})
@@ -132,16 +136,21 @@ func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 
 // replace replaces the given stopped cluster with a cluster that uses the new configuration, and starts the new cluster.
 func (d *Daemon) replace(file *config.File, old *cluster) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	i := slices.Index(d.clusters, old)
+	i := slices.IndexFunc(file.Clusters, func(c config.Cluster) bool { return c.Name == old.config.Name })
 	c := newCluster(d, file, file.Clusters[i])
 	c.inherit(old)
+	old.contain("election", func() { old.passCandidacy(c) })
 
+	d.mu.Lock()
 	d.clusters = slices.Clone(d.clusters) // Run may be iterating over the old slice
 	d.clusters[i] = c
 	d.launch(c)
+	hasEnded := d.ended
+	d.mu.Unlock()
+
+	if hasEnded { // the new cluster was not started
+		c.contain("election", c.resign)
+	}
 }
 
 // launch starts a cluster if the daemon is running.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
@@ -54,13 +53,7 @@ func (r *run) announce(ctx context.Context, i intent) {
 	value := l.value
 	value.Intent = i
 	l.announced = i
-	data, _ := json.Marshal(value) // the value was marshaled successfully when the lock was taken
-
-	_ = l.try(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
-		// etcd refuses the put if the lease has ended.
-		_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(l.key), Value: data, Lease: l.lease})
-		return err
-	})
+	_ = l.publish(ctx, value)
 }
 
 // readIntent returns the combined intent of the holders of LockKey and RunningKey. If either holder is past its

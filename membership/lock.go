@@ -48,11 +48,12 @@ type lockValue struct {
 	// of the original cluster is not valid.
 	ClusterID uint64 `json:"clusterID"`
 
-	Owner  string `json:"owner,omitempty"`
-	Member uint64 `json:"member,omitempty"`
-	Host   string `json:"host,omitempty"`
-	Keys   string `json:"keys,omitempty"`
-	Intent intent `json:"intent,omitzero"`
+	Owner   string `json:"owner,omitempty"`
+	Member  uint64 `json:"member,omitempty"`
+	Host    string `json:"host,omitempty"`
+	Keys    string `json:"keys,omitempty"`
+	Trouble string `json:"trouble,omitempty"`
+	Intent  intent `json:"intent,omitzero"`
 }
 
 // LockOptions describe a lock and its holder.
@@ -82,6 +83,13 @@ type LockOptions struct {
 	// value.
 	Keys string
 
+	// Trouble describes a problem of the lock's holder, or is "". It is published in the lock's value.
+	Trouble string
+
+	// Current returns the options as they are now. If it is not nil, the lock calls it after each renewal, and publishes
+	// changes of Keys and Trouble.
+	Current func() LockOptions
+
 	// PlannedUntil applies to the lock at [RunningKey]. Until this time, disruptions that the lock's holder causes are
 	// reported as planned work and not as failures. The default is [DefaultWait] after the lock is taken.
 	PlannedUntil time.Time
@@ -98,6 +106,7 @@ type etcdLock struct {
 	timeout time.Duration // timeout of one request
 	lease   int64
 	value   lockValue
+	current func() LockOptions // may be nil
 	stop    context.CancelFunc
 	renewer fail.Group
 
@@ -124,7 +133,10 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 		renewal:   cmp.Or(o.Renewal, lockRenewal),
 		timeout:   lockRequest,
 		endpoints: etcdclient.NewEndpoints(o.Endpoints),
-		value:     lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys},
+		current:   o.Current,
+		value: lockValue{
+			Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys, Trouble: o.Trouble,
+		},
 	}
 	l.value.Intent.Until = o.PlannedUntil
 

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -26,8 +27,35 @@ func (l *etcdLock) keepAlive(ctx context.Context) {
 		// after a failed renewal, because the time left on the lease is needed for the next renewal.
 		if err == nil {
 			_ = l.try(ctx, l.learnEndpoints)
+			l.publishChanges(ctx)
 		}
 	}
+}
+
+// publishChanges implements [LockOptions.Current]. If the write fails, as during an alarm, the next call repeats it.
+func (l *etcdLock) publishChanges(ctx context.Context) {
+	if l.current == nil {
+		return
+	}
+
+	o := l.current()
+	value := l.value
+	value.Keys = o.Keys
+	value.Trouble = o.Trouble
+	if value != l.value && l.publish(ctx, value) == nil {
+		l.value = value
+	}
+}
+
+// publish replaces the value of the lock's key.
+func (l *etcdLock) publish(ctx context.Context, value lockValue) error {
+	data, _ := json.Marshal(value) // such a value was marshaled successfully when the lock was taken
+
+	return l.try(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+		// etcd refuses the put if the lease has ended.
+		_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(l.key), Value: data, Lease: l.lease})
+		return err
+	})
 }
 
 // renewalStream is a keep-alive stream that is reused for many lease renewals. With password authentication, each new

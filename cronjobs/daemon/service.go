@@ -71,9 +71,10 @@ type Service struct {
 	metrics *metrics.Metrics
 	notify  *notify.Notifier
 
-	first   *config.File // the configuration at the start
-	current atomic.Pointer[config.File]
-	finders sync.Map // the *endpoints.Finder of each cluster in a single run, by cluster name
+	first     *config.File // the configuration at the start
+	current   atomic.Pointer[config.File]
+	rejection atomic.Pointer[string] // why the newest configuration was rejected, or ""
+	finders   sync.Map               // the *endpoints.Finder of each cluster in a single run, by cluster name
 
 	started  time.Time
 	alerters sync.Map // the *alerter of each cluster, by cluster name
@@ -100,6 +101,7 @@ func New(o Options) (*Service, error) {
 	log := o.Jobs.Log
 	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: fileReader{now: now}}}
 	s.started = now()
+	s.rejection.Store(new(""))
 	s.wake = make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
@@ -197,20 +199,35 @@ func (s *Service) worker(f *config.File, c config.Cluster) (*jobs.Worker, error)
 	return jobs.New(c, o)
 }
 
+// elector is an [election.Elector] whose registry follows the changes of the configuration.
+type elector struct {
+	*election.Elector
+	registry *jobs.Registry
+}
+
+// Reconfigure keeps this instance in the election during a reload; see [cronjobs.Daemon.Reload].
+func (e elector) Reconfigure(c config.Cluster) bool { return e.registry.Reconfigure(c) }
+
 func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Elector {
+	registry := s.registry(c)
+
+	return elector{registry: registry, Elector: election.New(election.Options{
+		Cluster: c.Name, Self: registry.Instance, Registry: registry,
+		Idle: of.Idle, Fit: of.Fit, CutOff: of.CutOff, Stays: of.Stays, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
+		LeaseDuration: s.Election.Lease, RenewDeadline: s.Election.Renew, RetryPeriod: s.Election.Retry,
+		Now: s.Jobs.Now, Log: s.log,
+	})}
+}
+
+func (s *Service) registry(c config.Cluster) *jobs.Registry {
 	self := s.Jobs.Instance
 	if s.Single != nil {
 		self += election.OnceSuffix
 	}
 
-	return election.New(election.Options{
-		Cluster: c.Name, Self: self, Idle: of.Idle, Fit: of.Fit, CutOff: of.CutOff, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
-		Registry: jobs.NewRegistry(c, jobs.RegistryOptions{
-			Instance: self, LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log,
-			Finder: s.fallbackFinder(c),
-		}),
-		LeaseDuration: s.Election.Lease, RenewDeadline: s.Election.Renew, RetryPeriod: s.Election.Retry,
-		Now: s.Jobs.Now, Log: s.log,
+	return jobs.NewRegistry(c, jobs.RegistryOptions{
+		Instance: self, LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log,
+		Finder: s.fallbackFinder(c), Rejection: func() string { return *s.rejection.Load() },
 	})
 }
 
@@ -306,6 +323,10 @@ func (s *Service) watchConfig(ctx context.Context, reload <-chan os.Signal) {
 		}
 
 		s.Jobs.Stores.Renew()
-		_ = s.daemon.Reload() // Reload logs its error, and the status page shows it
+		rejection := ""
+		if err := s.daemon.Reload(); err != nil { // Reload has logged it
+			rejection = firstLine(err.Error())
+		}
+		s.rejection.Store(&rejection)
 	}
 }

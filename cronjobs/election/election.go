@@ -108,7 +108,7 @@ type TakenError struct {
 
 func (e *TakenError) Error() string { return e.Who + " is active" }
 
-// Options configure an [Elector]. Fit, CutOff, Due, Taken, Alarmed and the durations are optional.
+// Options configure an [Elector]. Fit, CutOff, Stays, Due, Taken, Alarmed and the durations are optional.
 type Options struct {
 	Cluster  string
 	Self     string // name of this instance
@@ -126,6 +126,9 @@ type Options struct {
 	// instance normally stays on the list of running instances if it is the only one listed. If CutOff returns true, it leaves
 	// the list even then, so that an instance that starts later does not hand over to it. The default always returns false.
 	CutOff func() bool
+
+	// Stays reports whether this instance stays active although [Prefer] selects another. The default always returns false.
+	Stays func() bool
 
 	// Due reports how overdue the next backup is. During an etcd alarm, the instances may try that backup one after another,
 	// each for a fixed time called a turn; see [Acts]. Due returns the number of turns that have passed since the backup became

@@ -54,6 +54,9 @@ func New(o Options) *Elector {
 	if o.CutOff == nil {
 		o.CutOff = func() bool { return false }
 	}
+	if o.Stays == nil {
+		o.Stays = func() bool { return false }
+	}
 	if o.Due == nil {
 		o.Due = func() int { return 0 }
 	}

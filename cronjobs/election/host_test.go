@@ -47,6 +47,7 @@ func (w *world) start(h *host) *process {
 	p.stop = stop
 	p.elector = election.New(election.Options{
 		Cluster: "production", Self: h.self.Name, Registry: p, Idle: p.idle, Fit: p.fit, Due: p.isDue,
+		Stays: func() bool { return w.stays },
 		Taken: func(who string) {
 			h.mu.Lock()
 			defer h.mu.Unlock()

@@ -149,7 +149,7 @@ func (e *Elector) waitForHandover(ctx context.Context) error {
 		}
 
 		preferred := Prefer(e.o.Cluster, a.names(e.o.Self, ""))
-		if preferred != e.o.Self && preferred == before {
+		if preferred != e.o.Self && preferred == before && !e.o.Stays() {
 			return errHandover
 		}
 		before = preferred

@@ -166,3 +166,24 @@ func (l *lockedLog) String() string {
 	defer l.mu.Unlock()
 	return l.text.String()
 }
+
+func TestAnInstanceThatStaysHandsOverOnlyIfItCannotWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 11, 22)
+		w.stays = true
+		first, preferred := w.host("cp-1", 11), w.host("cp-2", 22)
+		if election.Prefer("production", []string{"cp-1", "cp-2"}) == "cp-1" {
+			first, preferred = preferred, first
+		}
+
+		w.start(first)
+		time.Sleep(2 * lease)
+		w.start(preferred)
+		time.Sleep(10 * lease)
+		w.expect(first, false)
+
+		first.set("unfit", func() { first.unfit = true })
+		time.Sleep(2 * lease)
+		w.expect(preferred, false)
+	})
+}

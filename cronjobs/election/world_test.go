@@ -13,6 +13,8 @@ import (
 
 // world is an etcd with leases, and hosts with instances. It runs in a synctest bubble.
 type world struct {
+	stays bool // see [election.Options.Stays]; set before the first instance starts
+
 	t       *testing.T
 	r       *rand.Rand
 	log     slog.Handler

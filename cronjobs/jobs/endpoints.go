@@ -71,15 +71,16 @@ func (r *Registry) findMembers(ctx context.Context) {
 		return
 	}
 
-	etcd := r.etcd
+	config := r.config.Load()
+	etcd := config.etcd
 	etcd.CommandTimeout = registryRequest / 2
-	r.endpoints.Add(r.finder.Complete(ctx, etcd))
+	r.endpoints.Add(config.finder.Complete(ctx, etcd))
 }
 
 // learnMembers sets the registry's endpoints to the configured endpoints and the URLs of the current members. Former
 // members are dropped, because their addresses may later belong to another cluster.
 func (r *Registry) learnMembers(members []*pb.Member) {
-	current := slices.Clone(r.etcd.Endpoints)
+	current := slices.Clone(r.config.Load().etcd.Endpoints)
 	for _, m := range members {
 		current = append(current, m.ClientURLs...)
 	}

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,19 +39,21 @@ type RegistryOptions struct {
 
 	// Finder finds the members if the configured endpoints do not respond. If it is nil, the registry creates its own.
 	Finder *endpoints.Finder
+
+	// Rejection returns why this instance has rejected its newest configuration, or "". The result is published in the
+	// instance's entry on the attendance list. Rejection may be nil.
+	Rejection func() string
 }
 
 // Registry implements [election.Registry] with keys in the cluster's own etcd. It keeps its connections to the members open.
 type Registry struct {
 	RegistryOptions
-	etcd   etcdclient.Config
+	config atomic.Pointer[registryConfig]
 	client *membership.EtcdClient
+	name   string // of the cluster
 	prefix string
-	local  string // endpoint of the member on this host, "" if there is none
-	keys   string // hash of the recipients; see [digestOfRecipients]
 
 	endpoints   *etcdclient.Endpoints
-	finder      *endpoints.Finder
 	isConnected atomic.Bool // whether the last request succeeded
 
 	mu   sync.Mutex
@@ -61,14 +62,13 @@ type Registry struct {
 
 // NewRegistry returns the registry of a cluster. It connects on first use.
 func NewRegistry(c config.Cluster, o RegistryOptions) *Registry {
-	etcd := connection(c)
 	r := &Registry{
-		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now), finder: cmp.Or(o.Finder, endpoints.NewFinder(&c, o.Log)),
-		prefix: observed.ElectionPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
-		keys: digestOfRecipients(c.Encryption),
+		RegistryOptions: o, client: membership.Connect(connection(c), o.Now), endpoints: etcdclient.NewEndpoints(c.Endpoints),
+		name: c.Name, prefix: observed.ElectionPrefix + c.Name + "/",
 	}
+	r.configure(c)
 
-	if r.local == "" {
+	if c.Local == "" {
 		r.self = &election.Instance{Name: o.Instance}
 	}
 	return r
@@ -83,7 +83,7 @@ func (r *Registry) Close() error {
 // Lead implements [election.Registry]. An instance never takes over a lock that is held under its own name, because the
 // previous process with that name may still be running.
 func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
-	return r.lock(ctx, "active", 0)
+	return r.lock(ctx, r.prefix+"active", 0)
 }
 
 // lock takes the lock with the given key. Canceling ctx aborts the attempt, but does not release an acquired lock.
@@ -92,10 +92,9 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 
 	lockCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	detach := context.AfterFunc(ctx, cancel)
-	l, err := r.client.LockAt(lockCtx, membership.LockOptions{
-		Key: r.prefix + key, Endpoints: r.endpoints.All(), Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.keys,
-		TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
-	})
+	o := r.lockOptions(key, member)
+	o.Current = func() membership.LockOptions { return r.lockOptions(key, member) }
+	l, err := r.client.LockAt(lockCtx, o)
 	detach()
 
 	locked, isLocked := errors.AsType[*membership.LockedError](err)
@@ -108,6 +107,18 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 		return nil, err
 	}
 	return l, nil
+}
+
+// lockOptions returns the options of a lock that this instance would take now.
+func (r *Registry) lockOptions(key string, member uint64) membership.LockOptions {
+	o := membership.LockOptions{
+		Key: key, Endpoints: r.endpoints.All(), TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
+		Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.config.Load().keys,
+	}
+	if r.Rejection != nil {
+		o.Trouble = r.Rejection()
+	}
+	return o
 }
 
 // boundHost returns the name of the host that this process is tied to. It returns "" for a pod without a local member,

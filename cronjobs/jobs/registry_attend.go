@@ -23,9 +23,9 @@ func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 		return nil, err
 	}
 
-	lock, err := r.lock(ctx, "instances/"+self.Name, self.Member)
-	if err != nil || r.local == "" {
-		return lock, err
+	lock, err := r.lock(ctx, r.prefix+"instances/"+self.Name, self.Member)
+	if err != nil {
+		return nil, err
 	}
 
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -34,22 +34,21 @@ func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 	return e, nil
 }
 
-// identify asks the member on this host for its id, and whether there is an alarm.
+// identify asks the member on this host, if there is one, for its id, and whether there is an alarm.
 func (r *Registry) identify(ctx context.Context) (self election.Instance, inAlarm bool, err error) {
 	self.Name = r.Instance
-	if r.local == "" {
-		return self, false, nil
-	}
 
-	err = r.send(ctx, r.local, func(ctx context.Context, conn *grpc.ClientConn) error {
-		s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
-		if err != nil {
-			return err
-		}
-		self.Member = s.GetHeader().GetMemberId()
-		inAlarm = hasAlarm(s)
-		return nil
-	})
+	if local := r.config.Load().local; local != "" {
+		err = r.send(ctx, local, func(ctx context.Context, conn *grpc.ClientConn) error {
+			s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+			if err != nil {
+				return err
+			}
+			self.Member = s.GetHeader().GetMemberId()
+			inAlarm = hasAlarm(s)
+			return nil
+		})
+	}
 	if err != nil {
 		return self, false, err
 	}
@@ -63,7 +62,7 @@ func (r *Registry) identify(ctx context.Context) (self election.Instance, inAlar
 // errMoved means that a daemon's registration in etcd names a member that is no longer on this host.
 var errMoved = errors.New("the registered etcd member is no longer on this host")
 
-// localEntry is the election registration of a daemon whose host runs an etcd member.
+// localEntry is the election registration of a daemon. It names the etcd member on the daemon's host, if there is one.
 type localEntry struct {
 	election.Lock
 	moved     atomic.Bool

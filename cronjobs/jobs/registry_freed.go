@@ -87,7 +87,7 @@ func (r *Registry) send(ctx context.Context, endpoint string, request func(conte
 		return err
 	}
 	if err := request(ctx, conn); err != nil {
-		return r.etcd.Diagnose(ctx, endpoint, err)
+		return r.config.Load().etcd.Diagnose(ctx, endpoint, err)
 	}
 	return nil
 }

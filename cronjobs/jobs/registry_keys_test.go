@@ -33,6 +33,12 @@ func (w *world) registry(instance string) *Registry {
 	return r
 }
 
+func (r *Registry) useLocal(w *world, endpoint string) {
+	c := w.config
+	c.Local = endpoint
+	r.configure(c)
+}
+
 // The attendance has what is stored in etcd, without the keys that came with the backup of another cluster.
 func TestRegistryKeys(t *testing.T) {
 	t.Parallel()
@@ -52,7 +58,7 @@ func TestRegistryKeys(t *testing.T) {
 		t.Errorf("at first (-want +got):\n%s", diff)
 	}
 
-	op.local = w.config.Endpoints[0]
+	op.useLocal(w, w.config.Endpoints[0])
 	active, entry := acquire(w, op.Lead), acquire(w, op.Attend)
 	if a = w.attendance(two); a.Active != "cp-1" {
 		t.Errorf("with one: %q is active", a.Active)
@@ -164,11 +170,11 @@ func TestRegistryWithoutLocalMember(t *testing.T) {
 	if a := w.attendance(r); a.Self != nil {
 		t.Errorf("before: %+v", a)
 	}
-	r.local = "https://127.0.0.1:1"
+	r.useLocal(w, "https://127.0.0.1:1")
 	if _, err := r.Attend(t.Context()); err == nil || !strings.Contains(err.Error(), "https://127.0.0.1:1: connection refused") {
 		t.Errorf("without an answer: %v", err)
 	}
-	r.local = w.config.Local
+	r.useLocal(w, w.config.Local)
 	w.must(acquire(w, r.Attend).Release(t.Context()))
 	if a := w.attendance(r); a.Self == nil || a.Self.Member != w.memberID(1) {
 		t.Errorf("after: %+v", a)

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,10 @@ type Daemon struct {
 
 	// Since is when the daemon registered itself in etcd, or zero if that is unknown.
 	Since time.Time
+
+	// Rejection is why the daemon has rejected its newest configuration. It is empty if the daemon has accepted it, and for
+	// daemons up to commit 17d524a1, which do not report it.
+	Rejection string
 }
 
 // Daemons is a list of daemons, sorted by name. A nil list means that the daemons are unknown.
@@ -102,4 +107,21 @@ func (j *judgement) checkDaemonKeys() {
 
 	j.add(Danger, copyKeysHint, "the daemons encrypt to different keys: the keys on %s", strings.Join(groups, " differ from those on "))
 	j.setBrief("the daemons encrypt to different keys")
+}
+
+// checkDaemonConfigs adds a warning for each daemon that still runs with an earlier configuration.
+func (j *judgement) checkDaemonConfigs() {
+	if !j.InSight(j.now) {
+		return
+	}
+
+	for _, d := range j.Daemons {
+		if d.Rejection == "" {
+			continue
+		}
+
+		hint := "on " + cmp.Or(d.Host, d.Name) + ", correct what this command reports: etcdha daemon check\n" +
+			"if it reports nothing, the daemon has an older binary or other variables: restart it"
+		j.addWithError(Warning, hint, d.Rejection, "daemon %s has rejected its new configuration, and still uses the old one", d.Name)
+	}
 }

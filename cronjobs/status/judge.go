@@ -79,6 +79,7 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	j.checkProtection()
 	j.checkDisks()
 	j.checkBackups()
+	j.checkDaemonConfigs()
 	j.checkDaemonKeys()
 	j.checkRestore()
 	j.checkEncryption()

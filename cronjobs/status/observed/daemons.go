@@ -27,6 +27,7 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 			Who       string    `json:"who"`
 			Host      string    `json:"host"`
 			Keys      string    `json:"keys"`
+			Trouble   string    `json:"trouble"`
 			Member    uint64    `json:"member"`
 			ClusterID uint64    `json:"clusterID"`
 			Since     time.Time `json:"since"`
@@ -43,7 +44,9 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 
 		_, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/")
 		if strings.HasPrefix(key, "instances/") {
-			registered = append(registered, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since})
+			registered = append(registered, status.Daemon{
+				Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since, Rejection: e.Trouble,
+			})
 		} else {
 			active = e.Who
 		}
