@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
 )
 
 // Outcome is the result of a job for one cluster.
@@ -19,6 +21,9 @@ type Outcome struct {
 
 	// Backup is the ID of the backup that a snapshot job has stored. It is set even if one of several stores failed.
 	Backup string
+
+	// IsSkipped is true if the job has not run because of [Options.NoOverlap].
+	IsSkipped bool
 }
 
 // Once runs the job of [Options.Single] now, for each selected cluster. A failure of one cluster does not affect the others.
@@ -37,15 +42,18 @@ func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 
 	for _, cluster := range clusters {
 		runs.Go(func() error {
-			name := cluster.Name
-			r, err := s.daemon.Once(ctx, name, job)
+			run := s.once
+			if s.NoOverlap && !cluster.IsOffline() {
+				run = s.onceWithoutOverlap
+			}
+			outcome := run(ctx, cluster)
 
 			printing.Lock()
 			defer printing.Unlock()
-			if err != nil {
-				failed = append(failed, fmt.Errorf("%s of %s: %w", job, name, err))
+			if outcome.Err != nil {
+				failed = append(failed, fmt.Errorf("%s of %s: %w", job, cluster.Name, outcome.Err))
 			}
-			done(Outcome{Cluster: name, Summary: r.Summary, Took: r.Finished.Sub(r.Started), Err: err, Backup: r.Backup})
+			done(outcome)
 			return nil
 		})
 	}
@@ -55,6 +63,11 @@ func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 		return &multiError{fmt.Sprintf("%d of %d runs failed", len(failed), len(clusters)), errors.Join(failed...)}
 	}
 	return errors.Join(failed...)
+}
+
+func (s *Service) once(ctx context.Context, c config.Cluster) Outcome {
+	r, err := s.daemon.Once(ctx, c.Name, s.Single.Job)
+	return Outcome{Cluster: c.Name, Summary: r.Summary, Took: r.Finished.Sub(r.Started), Err: err, Backup: r.Backup}
 }
 
 // startNotifier starts sending events to the webhooks in the background. The returned function waits up to [LastWords] for the

@@ -51,6 +51,10 @@ type Options struct {
 	// Single selects the job and the clusters for [Service.Once]. It is nil for a daemon.
 	Single *config.Run
 
+	// NoOverlap makes [Service.Once] wait while another run with this option does the same job for the same cluster. If the
+	// job's next scheduled time comes first, the job is skipped. A cluster without endpoints does not wait.
+	NoOverlap bool
+
 	// Offline makes [Service.Check] read only the configuration file.
 	Offline bool
 

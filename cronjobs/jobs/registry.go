@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
@@ -84,6 +85,15 @@ func (r *Registry) Close() error {
 // previous process with that name may still be running.
 func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
 	return r.lock(ctx, r.prefix+"active", 0)
+}
+
+// jobLockPrefix is the prefix of the locks of single runs. They are not below the election's prefix, where released versions
+// would take them for the election lock.
+const jobLockPrefix = "etcdha/once/"
+
+// LockJob takes the lock with which single runs of a job avoid each other. It returns the same errors as [Registry.Lead].
+func (r *Registry) LockJob(ctx context.Context, job jobname.Name) (election.Lock, error) {
+	return r.lock(ctx, jobLockPrefix+r.name+"/"+string(job), 0)
 }
 
 // lock takes the lock with the given key. Canceling ctx aborts the attempt, but does not release an acquired lock.

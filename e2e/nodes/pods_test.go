@@ -31,7 +31,7 @@ func TestPods(t *testing.T) {
 	operator{cp1, "service"}.savesThroughAService()
 	operator{cp1, "init"}.runsFileOfInit()
 	operator{cp1, "chart"}.installsChart()
-	operator{cp1, "outage"}.savesBesideAStoppedMember()
+	operator{cp1, "outage"}.savesDespiteAFailedNode()
 	c.staysInside(cp1)
 }
 

@@ -37,6 +37,7 @@ type daemonOptions struct {
 	once        string          // name of the job to run once
 	clusters    cli.StringSlice // only with --once
 	accept      string          // only with --once
+	noOverlap   bool            // only with --once
 	grace       time.Duration
 	leaderElect bool
 	service     serviceOptions
@@ -73,6 +74,11 @@ SIGHUP; an invalid configuration is ignored. See docs/daemon.md.`,
 				Destination: &o.accept,
 				Usage: "with --once verify-foreign: `NAME` of a snapshot to accept. A snapshot with missing data is marked suspicious; " +
 					"accept it if you deleted that data on purpose",
+			},
+			&cli.BoolFlag{
+				Name:        "no-overlap",
+				Destination: &o.noOverlap,
+				Usage:       "with --once: wait while another run with this flag does the same job, and skip the job if its next run is due first",
 			},
 			&cli.DurationFlag{
 				Name:        "grace",
@@ -225,7 +231,12 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 			"to accept a backup that etcdha took, run: etcdha snapshot accept ID")
 	}
 
+	if o.noOverlap && !once {
+		return fail.WithHint(fail.Usagef("--no-overlap requires --once"), "a daemon's runs of one job never overlap")
+	}
+
 	options.Grace = o.grace
+	options.NoOverlap = o.noOverlap
 	options.Elect = o.leaderElect
 	options.Jobs.AcceptForeign = o.accept
 	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)
@@ -265,6 +276,10 @@ func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service, result *on
 		result.add(c, r)
 		if r.Err != nil {
 			fmt.Fprintf(c.Stdout, "%s  %-*s  %s\n", console.Paint(c.Stdout, console.Red, "FAIL"), width, r.Cluster, s.Single.Job)
+			return
+		}
+		if r.IsSkipped {
+			fmt.Fprintf(c.Stdout, "%s  %-*s  %s\n", console.Paint(c.Stdout, console.Yellow, "skip"), width, r.Cluster, text.Line(r.Summary))
 			return
 		}
 		fmt.Fprintf(c.Stdout, "%s  %-*s  %s%s\n", console.Paint(c.Stdout, console.Green, "ok  "), width, r.Cluster, text.Line(r.Summary), console.Elapsed(c.Stdout, r.Took))

@@ -22,6 +22,7 @@ type runResult struct {
 	ID      string  `json:"id,omitempty"` // ID of the backup, for the snapshot job
 	Summary string  `json:"summary,omitempty"`
 	Seconds float64 `json:"seconds"`
+	Skipped bool    `json:"skipped,omitempty"` // see --no-overlap
 }
 
 func runWithResult(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
@@ -34,7 +35,7 @@ func runWithResult(ctx context.Context, c *cmdline.Call, o *daemonOptions) error
 
 func (r *onceResult) add(c *cmdline.Call, run daemon.Outcome) {
 	r.Runs = append(r.Runs, runResult{
-		Outcome: option.NewOutcome(c, run.Err), Cluster: run.Cluster, ID: run.Backup, Summary: run.Summary,
+		Outcome: option.NewOutcome(c, run.Err), Cluster: run.Cluster, ID: run.Backup, Summary: run.Summary, Skipped: run.IsSkipped,
 		Seconds: max(run.Took, 0).Seconds(), // the duration of an interrupted run is negative
 	})
 }

@@ -22,7 +22,10 @@
 {{- /* Only its owner can read a backup, so all pods that share a volume run as one user. */ -}}
 {{- if $own.stores.volumes -}}{{- $_ := set $own "asRoot" $needs.asRoot -}}{{- end -}}
 {{- $_ := set $own "etcdNodes" $needs.etcdNodes -}}
-{{- $_ := set $own "hostNetwork" $needs.hostNetwork }}
+{{- $_ := set $own "hostNetwork" $needs.hostNetwork -}}
+{{- $args := list "daemon" "--config=/etc/etcdha/config.yaml" (printf "--once=%s" $job.name) (printf "--cluster=%s" ($cluster.name | replace "$(" "$$(")) -}}
+{{- /* The lock needs the login to etcd. */ -}}
+{{- if not (has "auth" $job.unused) -}}{{- $args = append $args "--no-overlap" -}}{{- end }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -31,7 +34,8 @@ metadata:
 spec:
   schedule: {{ $job.schedule | quote }}
   timeZone: {{ $job.timeZone | quote }}
-  concurrencyPolicy: Forbid
+  # A Job whose pod is on a failed node never ends, so Forbid would stop the schedule. With --no-overlap, runs take turns instead.
+  concurrencyPolicy: Allow
   # After missed start times, Kubernetes starts one Job, for the latest of them.
   startingDeadlineSeconds: 604800
   {{- range $limit := list "successfulJobsHistoryLimit" "failedJobsHistoryLimit" }}
@@ -66,7 +70,7 @@ spec:
         spec:
           restartPolicy: Never
           {{- include "etcdha.pod" (dict "root" $root "needs" $own "pinned" $needs.onHost "token" (and $own.api (eq $job.name "audit"))
-                "args" (list "daemon" "--config=/etc/etcdha/config.yaml" (printf "--once=%s" $job.name) (printf "--cluster=%s" ($cluster.name | replace "$(" "$$(")))
+                "args" $args
                 "memory" (dict "request" $memory "limit" $memory)) | nindent 10 }}
 {{- end -}}
 {{- end -}}
