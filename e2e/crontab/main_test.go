@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -41,7 +42,9 @@ type site struct {
 	now        time.Time
 	member     *member
 	writes     int
-	prefix     string // of all keys
+	prefix     string      // of all keys
+	ca         *pkitest.CA // of all members
+	scheduled  []backup    // of all nights
 
 	pruneOutput string // of the last night
 	isCapturing bool
@@ -64,7 +67,7 @@ func newPlainSite(t *testing.T, seed uint64) *site {
 }
 
 func newSiteWith(t *testing.T, seed uint64, prefix string) *site {
-	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), prefix: prefix}
+	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), prefix: prefix, ca: pkitest.New(t)}
 	s.now = time.Date(2020, 1, 1, 2, 0, 0, 0, time.UTC)
 	s.store = filepath.Join(s.dir, "store")
 	cmdline.Now = func() time.Time { return s.now }
@@ -136,6 +139,7 @@ func (s *site) night(m *member) backup {
 	s.Helper()
 	s.now = s.now.Truncate(day).Add(day + 2*time.Hour + time.Duration(s.random.IntN(60))*time.Second)
 	b := s.save(m)
+	s.scheduled = append(s.scheduled, b)
 	s.pruneOutput = s.must(pruneLine+" --quiet", s.store)
 	return b
 }
@@ -168,13 +172,22 @@ func (s *site) restoredKeys() map[string]bool {
 type member struct {
 	*clientv3.Client
 	name, dir, url, peer string
+	secureURL            string // a second client URL, with TLS
 	process              *exec.Cmd
 }
 
 func (s *site) address() string { return "http://" + e2etest.FreeAddress(s.T) }
 
 func (s *site) newMember() *member {
-	return &member{name: fmt.Sprint("m", s.writes), dir: filepath.Join(s.TempDir(), "data"), url: s.address(), peer: s.address()}
+	m := &member{name: fmt.Sprint("m", s.writes), dir: filepath.Join(s.TempDir(), "data"), peer: s.address()}
+	s.giveAddress(m)
+	return m
+}
+
+// giveAddress gives a member new client URLs.
+func (s *site) giveAddress(m *member) {
+	m.url = s.address()
+	m.secureURL = "https://" + e2etest.FreeAddress(s.T)
 }
 
 // flags are for etcd and for a restore.
@@ -183,8 +196,20 @@ func (m *member) flags() []string {
 }
 
 func (s *site) start(m *member, flags ...string) {
+	s.launch(m, flags...)
+	s.connect(m)
+}
+
+// launch does not wait until the member serves.
+func (s *site) launch(m *member, flags ...string) {
+	cert, key := s.ca.Issue(s.T, m.name)
+	urls := m.url + "," + m.secureURL
+
 	m.process = e2etest.StartEtcd(s.T, filepath.Dir(m.dir), e2etest.With(m.flags(), append(flags, "--strict-reconfig-check=false",
-		"--listen-client-urls", m.url, "--advertise-client-urls", m.url, "--listen-peer-urls", m.peer)...))
+		"--listen-client-urls", urls, "--advertise-client-urls", urls, "--listen-peer-urls", m.peer, "--cert-file", cert, "--key-file", key)...))
+}
+
+func (s *site) connect(m *member) {
 	e2etest.UntilHealthy(s.T, m.url)
 	m.Client = e2etest.Connect(s.T, m.url)
 }

@@ -32,6 +32,10 @@ var events = []struct {
 	{"a rebuild", 1, (*site).rebuild},
 	{"a drill that saves once", 1, (*site).drill},
 	{"a move, and a late save from the old host", 1, (*site).move},
+	{"changes of members, step by step", 0, (*site).replaceStepByStep},
+	{"a drill with a copy of the configuration", 0, (*site).drillWithTheConfiguration},
+	{"a stopped test cluster with the same CA", 1, (*site).stopTestCluster},
+	{"a store that refuses for seconds", 0, (*site).refuseForSeconds},
 }
 
 // settleNights is the time in which a lineage falls silent, and retention fills up again.
@@ -97,7 +101,7 @@ func (s *site) expectLatest(newest backup, nightsSinceEvent int) {
 
 func (s *site) changeAddress() {
 	s.member.stop()
-	s.member.url = s.address()
+	s.giveAddress(s.member)
 	s.start(s.member)
 }
 

@@ -7,7 +7,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -112,8 +111,11 @@ var probes = map[string]string{
 { journalctl -u $(own-unit) -o cat; cat /dev/null $(ls -tr /var/log/etcd/*.log /var/log/pods/*etcd*/etcd/*.log); } |
   grep 'starting an etcd server' | tail -1 | grep -o '{.*'`,
 
-	// own-etcdctl runs etcdctl with the first client URL of the member.
-	"own-etcdctl": `url=$(start-record | grep -oP '"advertise-client-urls":\["\K[^"]*') &&
+	// own-url prints the first client URL of the member.
+	"own-url": `start-record | grep -oP '"advertise-client-urls":\["\K[^"]*'`,
+
+	// own-etcdctl runs etcdctl with that URL.
+	"own-etcdctl": `url=${url:-$(own-url)} &&
 etcdctl --endpoints=$url --cacert=/share/ca/ca.pem --cert=/share/client.pem --key=/share/client-key.pem \
   --dial-timeout=30s --command-timeout=30s "$@"`,
 }
@@ -148,9 +150,7 @@ func (f *form) prepare(n *node) *node {
 
 // startMembers sets up the cluster as its guide does.
 func (f *form) startMembers() {
-	count, err := strconv.Atoi(strings.TrimSpace(f.parts["members"]))
-	check(f.t, err)
-	for range count {
+	for range f.number(f.parts["members"]) {
 		f.members = append(f.members, f.nextHost())
 	}
 
@@ -207,6 +207,9 @@ func (f *form) startStaticPod(n *node) {
 // etcdctl runs a command of etcdctl at the member of a host, and returns its output.
 func (f *form) etcdctl(n *node, command string) string {
 	f.t.Helper()
-	user := regexp.MustCompile(`--user=\S+`).FindString(f.parts["flags"])
-	return n.must("set -o pipefail; own-etcdctl " + user + " " + command)
+	return n.must("set -o pipefail; own-etcdctl " + f.userFlag() + " " + command)
+}
+
+func (f *form) userFlag() string {
+	return regexp.MustCompile(`--user=\S+`).FindString(f.parts["flags"])
 }

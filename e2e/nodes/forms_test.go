@@ -4,7 +4,11 @@ package nodes
 
 import (
 	"encoding/json"
+	"flag"
+	"fmt"
+	"hash/crc32"
 	"maps"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 )
+
+var lossSeed = flag.Uint64("loss-seed", 1, "the seed that decides when each form loses its data")
 
 var (
 	// gateForms run for every change. Like singleForms, they start with one member.
@@ -47,6 +53,7 @@ func playForms(t *testing.T, version string, names []string) {
 			f.startMembers()
 			added, successor := f.bootHost(), f.bootHost()
 
+			f.startClient()
 			f.protect()
 			f.add(added)
 			f.changeSettings(version)
@@ -135,6 +142,7 @@ func (f *form) replaceSecond(successor *node) {
 func (f *form) loseDataAndRecover() {
 	stateOf := func(n *node) string { return f.listMembers(n) + f.etcdctl(n, "get --prefix /life/") }
 	want := stateOf(f.members[0])
+	f.awaitLoss()
 
 	stop := "systemctl kill --signal=KILL $(own-unit); systemctl stop $(own-unit)"
 	if f.hasStaticPods() {
@@ -143,8 +151,10 @@ func (f *form) loseDataAndRecover() {
 	for _, n := range f.members {
 		n.must(stop + "; rm -r " + f.line(n, "data"))
 	}
+	acknowledged := f.stopClient()
 
 	f.members[0].prints("etcdha recover --yes"+anyLoss, 0)
+	f.expectLastWrites(acknowledged)
 
 	for _, n := range f.nodes {
 		if !slices.Contains(f.members, n) {
@@ -155,6 +165,13 @@ func (f *form) loseDataAndRecover() {
 			f.t.Errorf("members and keys of %s (-before the loss +after the recovery):\n%s", n.name, diff)
 		}
 	}
+}
+
+// awaitLoss lets the client go on for up to 40 writes. That covers the time in which the services reload their configuration.
+func (f *form) awaitLoss() {
+	random := rand.New(rand.NewPCG(*lossSeed, uint64(crc32.ChecksumIEEE([]byte(f.t.Name())))))
+	first, count := f.members[0], "wc -l </var/tmp/acknowledged"
+	first.eventually(fmt.Sprintf("test $(%s) -ge %d", count, f.number(first.must(count))+random.IntN(40)))
 }
 
 // listMembers returns the names, the URLs and the roles of the members. It omits their ids, which a recovery changes.
