@@ -115,13 +115,18 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 // checkHasBackups refuses a store without backups if the user has given a key to read them. Its URL is then probably mistyped,
 // and the result would be saved there without encryption.
 func (o *salvageOptions) checkHasBackups(c *cmdline.Call, plan *option.Salvage) error {
-	isEmpty := c.IsTyped("store") && plan.HasReadStores && plan.Newest == nil
-	expectsBackups := c.IsTyped("identity") || len(o.store.Identities.Value()) > 0 && !o.seal.Encrypts()
-	if !isEmpty || !expectsBackups {
+	if !c.IsTyped("store") || plan.Newest != nil {
 		return nil
 	}
 
-	return fail.WithHint(fail.Usagef("there is a key to decrypt backups, but the store has no backup of this cluster"),
+	// A store that cannot be read may be a directory that the save would create.
+	wouldBePlain := len(o.store.Identities.Value()) > 0 && !o.seal.Encrypts()
+	isEmpty := c.IsTyped("identity") && plan.HasReadStores
+	if !wouldBePlain && !isEmpty {
+		return nil
+	}
+
+	return fail.WithHint(fail.Usagef("found no backup of this cluster in the store, although you gave a key to decrypt backups"),
 		"check the URL of --store, and --cluster. To save into a new store, pass --encrypt-to, and omit --identity")
 }
 
