@@ -27,8 +27,8 @@ type backupOptions struct {
 	seal     option.Seal
 	store    option.Store
 
-	save          func(_ context.Context, _ etcdclient.Config, isUnasked bool) error // nil until the stores are open
-	hasTriedFirst bool                                                               // the backup before the first step was already attempted
+	save          backupFunc // nil until the stores are open
+	hasTriedFirst bool       // the backup before the first step was already attempted
 }
 
 const backupStep = "take a backup"
@@ -73,7 +73,7 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 
 	return func(ctx context.Context, config etcdclient.Config) error {
 		o.hasTriedFirst = true
-		err := o.save(ctx, config, !o.isWanted())
+		err := o.save(ctx, config)
 		return o.tolerate(ctx, c, "the backup has failed", fail.WithHint(err, "--no-backup skips the backup"))
 	}, nil
 }
@@ -124,7 +124,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 
 	err := o.open(ctx, c)
 	if err == nil {
-		err = o.save(ctx, config, !o.store.IsTyped(c))
+		err = o.save(ctx, config)
 	}
 	if err == nil {
 		return nil
@@ -183,13 +183,13 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 
 	// NewWriter can fail only if it is given a list of files, and the list is nil here.
 	writer, _ := o.store.Settings.NewWriter(c, nil)
-	o.save = func(ctx context.Context, config etcdclient.Config, isUnasked bool) error {
+	writer.IsUnasked = !o.store.IsTyped(c)
+
+	o.save = func(ctx context.Context, config etcdclient.Config) error {
 		fmt.Fprintln(c.Stderr, "-> "+backupStep)
-		writer.IsUnasked = isUnasked
 		kept, err := TakeBackup(ctx, writer, config, s)
 		if errors.Is(err, option.ErrOtherLineage) {
-			fmt.Fprintf(c.Stderr, "   no backup was taken: %v\n   if this cluster has replaced that one, run: etcdha snapshot save\n", err)
-			return nil
+			return o.skipOtherLineage(c, err)
 		}
 
 		for _, backup := range kept {
@@ -197,6 +197,17 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 		}
 		return err
 	}
+	return nil
+}
+
+// skipOtherLineage reports that the stores get no backup of this cluster. That is an error only if the change cannot be undone.
+func (o *backupOptions) skipOtherLineage(c *cmdline.Call, err error) error {
+	hint := option.AddTypedFlags(c, "if this cluster has replaced that one, run: etcdha snapshot save")
+	if o.isRequired {
+		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "%s", hint)
+	}
+
+	fmt.Fprintf(c.Stderr, "   no backup was taken: %v\n   %s\n", err, hint)
 	return nil
 }
 

@@ -88,7 +88,7 @@ func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string,
 			if isAlone := len(urls) == 1 && !hasFile; errs[i] != nil || isAlone {
 				return
 			}
-			_, errs[i] = callStore(ctx, c, url, func(ctx context.Context) (any, error) {
+			_, errs[i] = callStore(ctx, c.Log, url, answerTimeout, func(ctx context.Context) (any, error) {
 				// This request only tests whether the store answers in time. Other errors are reported later, when the
 				// backup is saved.
 				_, _ = changelog.Exists(ctx, stores[i], cluster)

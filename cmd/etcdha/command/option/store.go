@@ -233,7 +233,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
 	o.WarnOfMissingSecret(c, rawURL)
 	open := storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Secrets: o.Secrets(rawURL)}
-	store, err := callStore(ctx, c, rawURL, func(context.Context) (storage.Store, error) {
+	store, err := callStore(ctx, c.Log, rawURL, answerTimeout, func(context.Context) (storage.Store, error) {
 		return kinds.Open(ctx, o.WithParams(rawURL), create, open)
 	})
 

@@ -3,6 +3,7 @@ package option
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -91,21 +92,26 @@ func (o *Store) Ping(ctx context.Context, c *cmdline.Call, limit time.Duration) 
 // answerTimeout limits a short call to a store. It allows for a slow server, and for a file system that is mounted on first use.
 const answerTimeout = 30 * time.Second
 
+// slowAnswer is how long a store may take before a command says that it waits.
+const slowAnswer = answerTimeout / 6
+
 // callStore makes a short call to a store. It abandons a call that hangs, for example on a dead network mount.
-func callStore[T any](ctx context.Context, c *cmdline.Call, url string, call func(context.Context) (T, error)) (T, error) {
-	limited, cancel := context.WithTimeout(ctx, answerTimeout)
+func callStore[T any](
+	ctx context.Context, log *slog.Logger, url string, limit time.Duration, call func(context.Context) (T, error),
+) (T, error) {
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	slow := time.AfterFunc(answerTimeout/6, func() { c.Log.Info("waiting for a store", "store", source.Place(url)) })
+	slow := time.AfterFunc(slowAnswer, func() { log.Info("waiting for a store", "store", source.Place(url)) })
 	defer slow.Stop()
 
-	value, err := timer.Within(limited, c.Log, 0, func() (T, error) { return call(limited) })
+	value, err := timer.Within(limited, log, 0, func() (T, error) { return call(limited) })
 	switch {
 	case err == nil || limited.Err() == nil:
 		return value, err
 	case ctx.Err() != nil:
 		return value, context.Cause(ctx)
 	}
-	return value, fail.WithHint(fmt.Errorf("open store %s: %w: no answer in %s", source.Place(url), storage.ErrUnavailable, answerTimeout),
+	return value, fail.WithHint(fmt.Errorf("open store %s: %w: no answer in %s", source.Place(url), storage.ErrUnavailable, limit),
 		"check the file server or the bucket's server, and the network")
 }

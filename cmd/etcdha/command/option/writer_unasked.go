@@ -3,42 +3,40 @@ package option
 import (
 	"context"
 	"errors"
-	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/storage"
 )
 
 // ErrOtherLineage means that the stores have backups, and the live cluster continues none of them. It may be a copy whose host
 // has the configuration of the original.
 var ErrOtherLineage = errors.New("the backups in the store are of another cluster, or from before a restore")
 
-// unaskedTimeout limits the look at the stores before a backup that the user has not asked for.
+// unaskedTimeout is how long a store may take to answer before a backup that the user has not asked for.
 const unaskedTimeout = 15 * time.Second
 
-// A storeLook is what a store shows of the live cluster.
-type storeLook struct{ isContinued, isEmpty bool }
+// continuation says how the backups in a store relate to the live cluster.
+type continuation struct{ isContinued, isEmpty bool }
 
 // storesToContinue returns the stores of s that answer in time. It fails if none does, or with [ErrOtherLineage].
 func storesToContinue(ctx context.Context, s snapshot.SaveOptions) (answering []*snapshot.Catalog, _ error) {
-	looks := make([]storeLook, len(s.Catalogs))
+	found := make([]continuation, len(s.Catalogs))
 	errs := make([]error, len(s.Catalogs))
 
-	var looking fail.Group
+	var requests fail.Group
 	for i, catalog := range s.Catalogs {
-		looking.Go(func() { looks[i], errs[i] = lookAtStore(ctx, catalog, s) })
+		requests.Go(func() { found[i], errs[i] = findContinuation(ctx, s.Log, catalog, s.Member) })
 	}
-	looking.Wait()
+	requests.Wait()
 
 	isContinued, areEmpty := false, true
 	for i, catalog := range s.Catalogs {
 		if errs[i] == nil {
 			answering = append(answering, catalog)
-			isContinued = isContinued || looks[i].isContinued
-			areEmpty = areEmpty && looks[i].isEmpty
+			isContinued = isContinued || found[i].isContinued
+			areEmpty = areEmpty && found[i].isEmpty
 		}
 	}
 
@@ -54,22 +52,17 @@ func storesToContinue(ctx context.Context, s snapshot.SaveOptions) (answering []
 	return answering, nil
 }
 
-func lookAtStore(ctx context.Context, catalog *snapshot.Catalog, s snapshot.SaveOptions) (storeLook, error) {
-	limited, cancel := context.WithTimeout(ctx, unaskedTimeout)
-	defer cancel()
-
-	look, err := timer.Within(limited, s.Log, 0, func() (storeLook, error) {
-		listed, err := catalog.Index(limited)
+func findContinuation(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, m *snapshot.Member) (continuation, error) {
+	return callStore(ctx, log, catalog.Store.String(), unaskedTimeout, func(ctx context.Context) (continuation, error) {
+		listed, err := catalog.Index(ctx)
 		if err != nil || len(listed) == 0 {
-			return storeLook{isEmpty: true}, err
+			return continuation{isEmpty: true}, err
 		}
 
-		newest, err := catalog.Continued(limited, s.Member.Status)
-		return storeLook{isContinued: newest != nil}, err
+		own, err := catalog.Whose(ctx, m, nil)
+		if err != nil {
+			return continuation{}, err
+		}
+		return continuation{isContinued: own.Newest != nil}, nil
 	})
-
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("%s: %w: no answer in %s", catalog.Store, storage.ErrUnavailable, unaskedTimeout)
-	}
-	return look, err
 }

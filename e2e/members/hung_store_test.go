@@ -1,0 +1,26 @@
+package members
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/etcdha/etcdha/e2e/e2etest"
+)
+
+// The store accepts connections, and never answers. Its own retries would take five minutes.
+func TestAChangeGivesUpOnAHungStore_long(t *testing.T) {
+	t.Parallel()
+	c, config := e2etest.StartCluster(t, "37", 1), filepath.Join(t.TempDir(), "config.yaml")
+	e2etest.WriteFile(t, config, fmt.Sprintf(`
+stores: {s: {url: "s3://backups/etcd?region=us-east-1&endpoint=http://%s&path-style=true", accessKey: tester, secretKey: testertester}}
+clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@daily"}}}]
+`, e2etest.SilentServer(t), c.EndpointList(), c.TLSKeys()))
+
+	_, log, code := e2etest.Etcdha(t, "member", "add", "m2", "--learner", "--peer-urls=https://127.0.0.1:9", "--config", config)
+
+	if code != 0 {
+		t.Errorf("exit code %d\n%s", code, log)
+	}
+	e2etest.ExpectAll(t, log, "the backup after the change has failed", "no answer in 15s")
+}
