@@ -3,7 +3,6 @@ package snapshot
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 	"time"
 
@@ -43,11 +42,7 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 			continue
 		}
 
-		// A clone keeps the host name, so IP addresses decide if both backups have some.
-		if ourIPs, theirIPs := withIPAddress(ours), withIPAddress(theirs); len(ourIPs) > 0 && len(theirIPs) > 0 {
-			ours, theirs = ourIPs, theirIPs
-		}
-
+		ours, theirs = etcdclient.Identifying(ours, theirs)
 		kept := slices.DeleteFunc(slices.Clone(ours), func(url string) bool { return !slices.Contains(theirs, url) })
 		switch {
 		case slices.ContainsFunc(kept, func(url string) bool { return !etcdclient.OnLoopback(url) }):
@@ -61,13 +56,6 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 		}
 	}
 	return place
-}
-
-// withIPAddress returns the URLs whose host is an IP address that identifies a machine.
-func withIPAddress(urls []string) []string {
-	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
-		return !slices.ContainsFunc(etcdclient.Hosts(url), func(host string) bool { return net.ParseIP(host).IsGlobalUnicast() })
-	})
 }
 
 // hasAddresses reports whether the manifest records client URLs. Earlier etcdha versions did not record them.

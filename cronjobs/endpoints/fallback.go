@@ -108,7 +108,7 @@ func peersOfThisHost(ctx context.Context, urls, ownURLs, endpoints, addresses []
 		return hasPort && (etcdclient.OnLoopback(url) || host.IsAt(ctx, url, addresses))
 	}
 
-	if !slices.ContainsFunc(urls, isOwn) {
+	if identifying, _ := etcdclient.Identifying(urls, ownURLs); !slices.ContainsFunc(identifying, isOwn) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(urls), isOwn)

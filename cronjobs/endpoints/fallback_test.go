@@ -67,7 +67,7 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 
 func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 	const loopback, first, second = "https://127.0.0.1:2379", "https://203.0.113.1:2379", "https://203.0.113.2:2379"
-	const beside = "https://127.0.0.1:3379"
+	const beside, name = "https://127.0.0.1:3379", "https://etcd-1.invalid:2379"
 
 	addresses := []string{"127.0.0.1", "203.0.113.2"}
 
@@ -79,6 +79,7 @@ func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 		"no data, and other addresses": {[]string{first, loopback}, nil, nil},
 		"another etcd on this host":    {[]string{second}, nil, nil},
 		"a cluster on loopback":        {[]string{loopback, beside}, nil, []string{beside}},
+		"a clone with the host name":   {[]string{first, name}, []string{second, name}, nil},
 		"a cluster at another port":    {[]string{first, "https://203.0.113.2:3379"}, nil, nil},
 		"the same, on loopback":        {[]string{beside}, nil, nil},
 	} {
