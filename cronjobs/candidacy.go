@@ -37,33 +37,33 @@ type candidacy struct {
 
 // newCandidacy begins to take part in the election of a cluster.
 func newCandidacy(c *cluster) *candidacy {
-	k := &candidacy{elector: alwaysActive{c.o.Instance}, work: make(chan leadFunc)}
-	k.cluster.Store(c)
+	own := &candidacy{elector: alwaysActive{c.o.Instance}, work: make(chan leadFunc)}
+	own.cluster.Store(c)
 
 	if !c.config.IsOffline() { // the election needs access to etcd
-		k.elector = c.o.Elect(c.config, Candidate{
-			Idle:   func() bool { return k.cluster.Load().isIdle() },
-			Fit:    func() bool { return k.cluster.Load().isEligible() },
-			CutOff: func() bool { return k.cluster.Load().isCutOff() },
-			Stays:  func() bool { return k.cluster.Load().isOnlyCapture() },
-			Due:    func() int { return k.cluster.Load().overdueTurns() },
+		own.elector = c.o.Elect(c.config, Candidate{
+			Idle:   func() bool { return own.cluster.Load().isIdle() },
+			Fit:    func() bool { return own.cluster.Load().isEligible() },
+			CutOff: func() bool { return own.cluster.Load().isCutOff() },
+			Stays:  func() bool { return own.cluster.Load().capturesOnlyCluster() },
+			Due:    func() int { return own.cluster.Load().overdueTurns() },
 			Taken:  func(string) {},
 		})
 	}
 
-	k.running, k.cancel = context.WithCancel(context.Background())
-	k.group.Go(func() {
-		defer k.cancel()
-		k.elector.Run(k.running, k.lead)
+	own.running, own.cancel = context.WithCancel(context.Background())
+	own.group.Go(func() {
+		defer own.cancel()
+		own.elector.Run(own.running, own.lead)
 	})
-	return k
+	return own
 }
 
 // lead lasts for one term. It runs the work of each configuration that is in use during that term.
-func (k *candidacy) lead(term context.Context, lock election.Term) {
+func (c *candidacy) lead(term context.Context, lock election.Term) {
 	for term.Err() == nil {
 		select {
-		case work := <-k.work:
+		case work := <-c.work:
 			work(term, lock)
 		case <-term.Done():
 		}
@@ -71,7 +71,7 @@ func (k *candidacy) lead(term context.Context, lock election.Term) {
 }
 
 // serve calls lead whenever this instance is active, until ctx or the candidacy ends. It returns after lead has returned.
-func (k *candidacy) serve(ctx context.Context, lead leadFunc) {
+func (c *candidacy) serve(ctx context.Context, lead leadFunc) {
 	for ctx.Err() == nil {
 		done := make(chan struct{})
 		work := func(term context.Context, lock election.Term) {
@@ -80,10 +80,10 @@ func (k *candidacy) serve(ctx context.Context, lead leadFunc) {
 		}
 
 		select {
-		case k.work <- work:
+		case c.work <- work:
 			<-done
 		case <-ctx.Done():
-		case <-k.running.Done():
+		case <-c.running.Done():
 			return
 		}
 	}
@@ -108,37 +108,37 @@ func leadUntil(ctx, term context.Context, lock election.Term, lead leadFunc) {
 }
 
 // end leaves the election, and returns after the lock was released. It passes on a panic of the elector.
-func (k *candidacy) end() {
-	k.cancel()
-	k.group.Wait()
+func (c *candidacy) end() {
+	c.cancel()
+	c.group.Wait()
 }
 
-// isOnlyCapture reports whether the cluster's changes are captured, and the daemon has no other cluster. A handover would then
+// capturesOnlyCluster reports whether the cluster's changes are captured, and the daemon has no other cluster. A handover would then
 // pause the capture, and spread no load.
-func (c *cluster) isOnlyCapture() bool { return len(c.config.Capture) > 0 && len(c.file.Clusters) == 1 }
+func (c *cluster) capturesOnlyCluster() bool { return len(c.config.Capture) > 0 && c.hasNoOthers() }
 
 // resign ends the cluster's candidacy, if it has one.
 func (c *cluster) resign() {
-	if k := c.candidacy; k != nil {
+	if own := c.candidacy; own != nil {
 		c.candidacy = nil
-		k.end()
+		own.end()
 	}
 }
 
 // passCandidacy hands the candidacy of a stopped cluster to its successor, which has not started. It ends the candidacy if
 // the successor needs another elector.
 func (c *cluster) passCandidacy(successor *cluster) {
-	k := c.candidacy
-	if k == nil {
+	own := c.candidacy
+	if own == nil {
 		return
 	}
 
-	if r, ok := k.elector.(reconfigurer); !ok || !r.Reconfigure(successor.config) {
-		c.resign()
+	if r, ok := own.elector.(reconfigurer); !ok || !r.Reconfigure(successor.config) {
+		c.contain("election", c.resign)
 		return
 	}
 
-	k.cluster.Store(successor)
-	successor.candidacy = k
+	own.cluster.Store(successor)
+	successor.candidacy = own
 	c.candidacy = nil
 }

@@ -137,3 +137,23 @@ func TestShutdownDuringAReloadReleasesTheLock(t *testing.T) {
 		w.same("terms", *terms, []string{"begins 08:59:15", "ends 09:00:40"})
 	})
 }
+
+// A handover spreads clusters over the instances, and pauses a capture.
+func TestOnlyADaemonWithOneCapturedClusterStays(t *testing.T) {
+	tell(t, "2026-03-10T09:10:00Z", func(w *world) {
+		n, _, _ := w.startCapturing(true)
+		defer n.stop()
+		w.until("09:20:00")
+
+		var stays func() bool
+		w.change(func() { stays = w.candidates["c"].Stays })
+		if !stays() {
+			t.Error("it hands over its only cluster")
+		}
+
+		err := n.configure(func(f *config.File) { f.Clusters = append(f.Clusters, named("d", w.job(jobname.Verify, "@daily"))) })
+		if err != nil || stays() {
+			t.Errorf("with a second cluster, it stays: %t, %v", stays(), err)
+		}
+	})
+}

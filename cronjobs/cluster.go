@@ -33,6 +33,8 @@ type cluster struct {
 	since   time.Time // when this configuration of the cluster came into use
 	log     *slog.Logger
 
+	hasNoOthers func() bool // reports whether the daemon has no other cluster now
+
 	lifecycle
 
 	observeNow chan struct{} // requests an immediate observation
@@ -115,17 +117,18 @@ type fitness struct {
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
 	c := &cluster{
-		o:          &d.o,
-		gate:       &d.gate,
-		retries:    d.retries,
-		file:       file,
-		config:     cc,
-		since:      d.o.Now(),
-		log:        d.o.Log.With("cluster", cc.Name),
-		lifecycle:  lifecycle{reopenNow: make(chan struct{}, 1), done: make(chan struct{})},
-		observeNow: make(chan struct{}, 1),
-		exclusive:  make(chan struct{}, 1),
-		activity:   activity{captures: make(map[string]*status.Capture)},
+		o:           &d.o,
+		gate:        &d.gate,
+		retries:     d.retries,
+		hasNoOthers: d.hasOneCluster,
+		file:        file,
+		config:      cc,
+		since:       d.o.Now(),
+		log:         d.o.Log.With("cluster", cc.Name),
+		lifecycle:   lifecycle{reopenNow: make(chan struct{}, 1), done: make(chan struct{})},
+		observeNow:  make(chan struct{}, 1),
+		exclusive:   make(chan struct{}, 1),
+		activity:    activity{captures: make(map[string]*status.Capture)},
 	}
 
 	c.accepting, c.stopAccepting = context.WithCancel(context.Background())

@@ -197,6 +197,12 @@ func (d *Daemon) Run(ctx context.Context) error {
 	return nil
 }
 
+func (d *Daemon) hasOneCluster() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.clusters) == 1
+}
+
 // stopAll stops clusters concurrently, and waits for them.
 func stopAll(clusters []*cluster, grace time.Duration) {
 	var wg fail.Group

@@ -41,6 +41,7 @@ type job struct {
 	attempt      int
 	nearby       nearbySlots
 	recheck      recheck
+	wasForChange bool // whether the last run of this instance was for a change of members; a repeat of it is, too
 }
 
 func newJob(cluster string, j config.Job, now time.Time) *job {

@@ -128,9 +128,9 @@ func stopOnPermanentError(ctx context.Context, e Elector, stop func()) {
 	}
 }
 
-// isPermanentElectionError reports whether retrying the election after err is pointless. It applies the retry rules of the
-// snapshot job, under which a failed safety check ([fail.ErrUnsafe]) is temporary.
-func isPermanentElectionError(err error) bool { return needsPerson(jobname.Snapshot, err) }
+// isPermanentElectionError reports whether waiting for the lock after err is pointless, as with an expired certificate. A failed
+// safety check ([fail.ErrUnsafe]) is temporary, as in the snapshot job.
+func isPermanentElectionError(err error) bool { return isFinalOrRefusal(jobname.Snapshot, err) }
 
 // lockError returns an error that explains why a job did not get the election lock.
 func lockError(e Elector, holder string, j *job) error {

@@ -54,12 +54,12 @@ func errorKind(err error) string {
 //
 // Usage errors and audit findings are always final. A failed verification or safety check is also final, except in the snapshot
 // job. There, a retry can succeed, for example after etcd has elected a new leader.
-func isFinal(job jobname.Name, err error) bool { return isWholly(err, finalKinds(job)...) }
+func isFinal(job jobname.Name, err error) bool { return allPartsAre(err, finalKinds(job)...) }
 
-// needsPerson is like [isFinal], but also counts a refusal, as of an unknown key. A refusal usually lasts, but it may also end
+// isFinalOrRefusal is like [isFinal], but also counts a refusal, as of an unknown key. A refusal usually lasts, but it may also end
 // after seconds, when every server has learned of a new key.
-func needsPerson(job jobname.Name, err error) bool {
-	return isWholly(err, append(finalKinds(job), fail.ErrPermanent)...)
+func isFinalOrRefusal(job jobname.Name, err error) bool {
+	return allPartsAre(err, append(finalKinds(job), fail.ErrPermanent)...)
 }
 
 func finalKinds(job jobname.Name) []error {
@@ -69,18 +69,18 @@ func finalKinds(job jobname.Name) []error {
 	return []error{fail.ErrUsage, fail.ErrFindings, fail.ErrVerification, fail.ErrUnsafe}
 }
 
-// isWholly reports whether err has one of the kinds. A joined error has them only if all its parts do, because one part may say
+// allPartsAre reports whether err has one of the kinds. A joined error has them only if all its parts do, because one part may say
 // that a store was briefly unavailable.
 //
 //nolint:errorlint // each error of the tree is checked by itself
-func isWholly(err error, kinds ...error) bool {
+func allPartsAre(err error, kinds ...error) bool {
 	for ; err != nil; err = errors.Unwrap(err) {
 		if kind, ok := err.(interface{ Is(error) bool }); ok && slices.ContainsFunc(kinds, kind.Is) {
 			return true
 		}
 
 		if several, ok := err.(interface{ Unwrap() []error }); ok {
-			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !isWholly(err, kinds...) })
+			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !allPartsAre(err, kinds...) })
 		}
 	}
 	return false

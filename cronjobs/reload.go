@@ -49,11 +49,19 @@ func (d *Daemon) Reload() (err error) {
 		group.Go(func() {
 			c.isReplaced.Store(true)
 			c.stop(d.o.Grace)
+			defer c.contain("election", c.resign) // unless the new cluster has taken the candidacy over
 			d.replace(file, c)
 		})
 	}
 	group.Wait()
 	return nil
+}
+
+// Rejection returns why the newest configuration was rejected, or "" if it is in use.
+func (d *Daemon) Rejection() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.reloadErr
 }
 
 func (d *Daemon) load() (file *config.File, err error) {
@@ -139,7 +147,7 @@ func (d *Daemon) replace(file *config.File, old *cluster) {
 	i := slices.IndexFunc(file.Clusters, func(c config.Cluster) bool { return c.Name == old.config.Name })
 	c := newCluster(d, file, file.Clusters[i])
 	c.inherit(old)
-	old.contain("election", func() { old.passCandidacy(c) })
+	old.passCandidacy(c)
 
 	d.mu.Lock()
 	d.clusters = slices.Clone(d.clusters) // Run may be iterating over the old slice

@@ -135,6 +135,24 @@ func TestOnceRetriesARefusalBriefly(t *testing.T) {
 	}
 }
 
+// The two minutes begin with the refusal, and not with the run.
+func TestOnceOutlastsALateRefusal(t *testing.T) {
+	tell(t, "2026-03-10T09:00:00Z", func(w *world) {
+		w.do = func(_ context.Context, _ string, r Run) (string, error) {
+			if r.Attempt > 1 {
+				return "saved", nil
+			}
+			time.Sleep(10 * time.Minute)
+			return "", fail.As(fail.ErrPermanent, errors.New("unknown key"))
+		}
+
+		n := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *")))
+		if _, err := n.Once(context.Background(), "c", jobname.Snapshot); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A final error is not retried, and its kind is recorded.
 func TestFinalErrors(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {

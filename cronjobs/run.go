@@ -26,6 +26,10 @@ type run struct {
 	deadline    time.Time
 	nextSlotAt  time.Time // start of the next scheduled run, or the zero time if there is none
 	isForChange bool      // see [Run.IsForChange]
+
+	// refusedSince is when the current series of refusals began, or zero if the last attempt had another error.
+	refusedSince time.Time
+
 	// audit is the result of the last audit attempt. It is atomic because an attempt that hangs is abandoned, and may still
 	// write its result later.
 	audit  atomic.Pointer[status.Audit]
@@ -49,6 +53,7 @@ func (t *term) run(ctx context.Context, j *job) bool {
 	}
 
 	j.recheck.begin(p)
+	j.wasForChange = p.isForChange
 	_, err := t.runSlot(ctx, j, p, leave)
 	return !errors.Is(err, errInterrupted)
 }
@@ -120,7 +125,7 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 			return "", fmt.Errorf("%w: %w", errInterrupted, err)
 		case limited.Err() != nil:
 			return summary, &deadlineError{r.job.Deadline, err}
-		case isFinal(r.job.Name, err) || !r.hasTime(pause) || r.isRefusedForGood(err):
+		case isFinal(r.job.Name, err) || !r.hasTime(pause) || r.hasLastingRefusal(err):
 			return summary, err
 		}
 
@@ -148,10 +153,18 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 // refusalLimit is how long a run of [Daemon.Once] retries a refusal. Its caller learns of the failure only when the run ends.
 const refusalLimit = 2 * time.Minute
 
-// isRefusedForGood reports whether a run of [Daemon.Once] has retried long enough for an error that only a person can fix.
-func (r *run) isRefusedForGood(err error) bool {
-	hasLasted := r.term.opened.cluster.o.Now().Sub(r.record.Started) >= refusalLimit
-	return r.term.isOnce && hasLasted && needsPerson(r.job.Name, err)
+// hasLastingRefusal reports whether a run of [Daemon.Once] has met only refusals for refusalLimit. Call it after each failed attempt.
+func (r *run) hasLastingRefusal(err error) bool {
+	if !r.term.isOnce || !isFinalOrRefusal(r.job.Name, err) {
+		r.refusedSince = time.Time{}
+		return false
+	}
+
+	now := r.term.opened.cluster.o.Now()
+	if r.refusedSince.IsZero() {
+		r.refusedSince = now
+	}
+	return now.Sub(r.refusedSince) >= refusalLimit
 }
 
 // logRetry logs that an attempt failed and will be retried. If a frequent job such as health was already failing, the message

@@ -154,6 +154,7 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	if j.isExtraDue(j.plan, now) {
 		j.plan = planUnscheduled(j.last, now)
 		j.plan.isExtra = true
+		j.plan.isForChange = j.wasForChange
 	} else if c.isChangeDue(j, now) {
 		j.plan = planUnscheduled(j.last, now)
 		j.plan.isForChange = true

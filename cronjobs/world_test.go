@@ -34,6 +34,7 @@ type world struct {
 	open       map[string]int // workers by cluster
 	opened     []string
 	ballots    map[string]*ballot
+	candidates map[string]Candidate // by cluster, of the newest elector
 
 	// What happens; nil is nothing.
 	do      func(ctx context.Context, cluster string, r Run) (string, error)
@@ -77,7 +78,7 @@ func tell(t *testing.T, begin string, story func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(start))
 		story(&world{t: t, newest: make(map[string]*status.Record), looks: make(map[string][]time.Time), unrecorded: make(map[string]*status.Record), asked: make(map[jobname.Name]int),
-			open: make(map[string]int), ballots: make(map[string]*ballot)})
+			open: make(map[string]int), ballots: make(map[string]*ballot), candidates: make(map[string]Candidate)})
 	})
 }
 
@@ -231,6 +232,7 @@ func (n *node) tell(e notify.Event) {
 func (n *node) elect(c config.Cluster, of Candidate) Elector {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
+	n.w.candidates[c.Name] = of
 	var e Elector = alwaysActive{n.name}
 	if b := n.w.ballots[c.Name]; b != nil {
 		e = &voter{ballot: b, node: n, taken: of.Taken}

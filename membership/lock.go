@@ -48,12 +48,12 @@ type lockValue struct {
 	// of the original cluster is not valid.
 	ClusterID uint64 `json:"clusterID"`
 
-	Owner   string `json:"owner,omitempty"`
-	Member  uint64 `json:"member,omitempty"`
-	Host    string `json:"host,omitempty"`
-	Keys    string `json:"keys,omitempty"`
-	Trouble string `json:"trouble,omitempty"`
-	Intent  intent `json:"intent,omitzero"`
+	Owner     string `json:"owner,omitempty"`
+	Member    uint64 `json:"member,omitempty"`
+	Host      string `json:"host,omitempty"`
+	Keys      string `json:"keys,omitempty"`
+	Rejection string `json:"rejection,omitempty"`
+	Intent    intent `json:"intent,omitzero"`
 }
 
 // LockOptions describe a lock and its holder.
@@ -83,11 +83,11 @@ type LockOptions struct {
 	// value.
 	Keys string
 
-	// Trouble describes a problem of the lock's holder, or is "". It is published in the lock's value.
-	Trouble string
+	// Rejection is why the holder has rejected its newest configuration, or "". It is published in the lock's value.
+	Rejection string
 
 	// Current returns the options as they are now. If it is not nil, the lock calls it after each renewal, and publishes
-	// changes of Keys and Trouble.
+	// changes of Keys and Rejection.
 	Current func() LockOptions
 
 	// PlannedUntil applies to the lock at [RunningKey]. Until this time, disruptions that the lock's holder causes are
@@ -135,7 +135,7 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 		endpoints: etcdclient.NewEndpoints(o.Endpoints),
 		current:   o.Current,
 		value: lockValue{
-			Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys, Trouble: o.Trouble,
+			Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys, Rejection: o.Rejection,
 		},
 	}
 	l.value.Intent.Until = o.PlannedUntil

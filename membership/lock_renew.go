@@ -41,7 +41,7 @@ func (l *etcdLock) publishChanges(ctx context.Context) {
 	o := l.current()
 	value := l.value
 	value.Keys = o.Keys
-	value.Trouble = o.Trouble
+	value.Rejection = o.Rejection
 	if value != l.value && l.publish(ctx, value) == nil {
 		l.value = value
 	}

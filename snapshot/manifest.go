@@ -78,8 +78,8 @@ type Manifest struct {
 	// Installation is the encrypted configuration of the daemon that took the backup, or nil. See [Manifest.OpenInstallation].
 	Installation []byte `json:"installation,omitempty"`
 
-	// IsForChange means that etcdha took the backup by itself, before or after a change of members. A prune removes no other
-	// backup in its favour.
+	// IsForChange means that the backup was taken for a change of members, before or after it. A prune removes no other
+	// backup in its favor.
 	IsForChange bool `json:"forChange,omitempty"`
 
 	// Suspicious says why the cluster seems to have lost data since earlier backups in the store. It is normally "".

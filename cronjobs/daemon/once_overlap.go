@@ -46,17 +46,26 @@ func (s *Service) awaitJobLock(ctx context.Context, c config.Cluster, registry *
 	i := slices.IndexFunc(c.Jobs, func(j config.Job) bool { return j.Name == job }) // a single run selects only clusters with the job
 	next := c.Jobs[i].Schedule.Next(s.Jobs.Now())
 
-	for isFirst := true; ; isFirst = false {
+	var seen time.Time // when another run last held the lock
+	for {
 		lock, err := registry.LockJob(ctx, job)
-		taken, isTaken := errors.AsType[*election.TakenError](err)
-		if !isTaken || !s.Jobs.Now().Before(next) {
-			return lock, err
-		}
+		now := s.Jobs.Now()
 
-		if isFirst {
+		taken, isTaken := errors.AsType[*election.TakenError](err)
+		if isTaken && seen.IsZero() {
 			s.log.Warn("waiting for an earlier run of the job to end", "cluster", c.Name, "job", job, "instance", taken.Who,
 				"until", next.UTC().Format(time.RFC3339))
 		}
+		if isTaken {
+			seen = now
+		}
+
+		// The load of the other run can make a request fail, so that run counts until its lease would have ended.
+		mayBeTaken := err != nil && now.Sub(seen) < s.Election.Lease
+		if !mayBeTaken || isTaken && !now.Before(next) {
+			return lock, err
+		}
+
 		if err := timer.Sleep(ctx, s.Election.Retry); err != nil {
 			return nil, err
 		}

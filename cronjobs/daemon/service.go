@@ -75,10 +75,9 @@ type Service struct {
 	metrics *metrics.Metrics
 	notify  *notify.Notifier
 
-	first     *config.File // the configuration at the start
-	current   atomic.Pointer[config.File]
-	rejection atomic.Pointer[string] // why the newest configuration was rejected, or ""
-	finders   sync.Map               // the *endpoints.Finder of each cluster in a single run, by cluster name
+	first   *config.File // the configuration at the start
+	current atomic.Pointer[config.File]
+	finders sync.Map // the *endpoints.Finder of each cluster in a single run, by cluster name
 
 	started  time.Time
 	alerters sync.Map // the *alerter of each cluster, by cluster name
@@ -105,7 +104,6 @@ func New(o Options) (*Service, error) {
 	log := o.Jobs.Log
 	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: fileReader{now: now}}}
 	s.started = now()
-	s.rejection.Store(new(""))
 	s.wake = make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
@@ -231,7 +229,7 @@ func (s *Service) registry(c config.Cluster) *jobs.Registry {
 
 	return jobs.NewRegistry(c, jobs.RegistryOptions{
 		Instance: self, LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log,
-		Finder: s.fallbackFinder(c), Rejection: func() string { return *s.rejection.Load() },
+		Finder: s.fallbackFinder(c), Rejection: func() string { return firstLine(s.daemon.Rejection()) },
 	})
 }
 
@@ -327,10 +325,6 @@ func (s *Service) watchConfig(ctx context.Context, reload <-chan os.Signal) {
 		}
 
 		s.Jobs.Stores.Renew()
-		rejection := ""
-		if err := s.daemon.Reload(); err != nil { // Reload has logged it
-			rejection = firstLine(err.Error())
-		}
-		s.rejection.Store(&rejection)
+		_ = s.daemon.Reload() // Reload logs its error, and the status shows it
 	}
 }

@@ -9,8 +9,8 @@
 //
 // Each cluster has its own election and its own attendance list, which names the running instances. To spread the clusters over
 // the instances, each cluster has a preferred instance, chosen from the list by rendezvous hashing. An idle active instance
-// hands over to the preferred instance. An instance that cannot do its work leaves the list, and hands over to any other
-// instance.
+// hands over to the preferred instance, unless [Options.Stays] keeps it active. An instance that cannot do its work leaves the
+// list, and hands over to any other instance.
 //
 // An etcd alarm makes it impossible to take the lock. During an alarm, one instance is therefore active without the lock; see
 // [Acts]. After the alarm, another instance may take the lock. The instance without the lock then stops within a retry period,

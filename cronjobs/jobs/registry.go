@@ -84,7 +84,7 @@ func (r *Registry) Close() error {
 // Lead implements [election.Registry]. An instance never takes over a lock that is held under its own name, because the
 // previous process with that name may still be running.
 func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
-	return r.lock(ctx, r.prefix+"active", 0)
+	return r.lock(ctx, r.lockOptions(r.prefix+"active", 0))
 }
 
 // jobLockPrefix is the prefix of the locks of single runs. They are not below the election's prefix, where released versions
@@ -93,17 +93,16 @@ const jobLockPrefix = "etcdha/once/"
 
 // LockJob takes the lock with which single runs of a job avoid each other. It returns the same errors as [Registry.Lead].
 func (r *Registry) LockJob(ctx context.Context, job jobname.Name) (election.Lock, error) {
-	return r.lock(ctx, jobLockPrefix+r.name+"/"+string(job), 0)
+	return r.lock(ctx, r.lockOptions(jobLockPrefix+r.name+"/"+string(job), 0))
 }
 
-// lock takes the lock with the given key. Canceling ctx aborts the attempt, but does not release an acquired lock.
-func (r *Registry) lock(ctx context.Context, key string, member uint64) (election.Lock, error) {
+// lock takes a lock at the current endpoints. Canceling ctx aborts the attempt, but does not release an acquired lock.
+func (r *Registry) lock(ctx context.Context, o membership.LockOptions) (election.Lock, error) {
 	r.findMembers(ctx)
+	o.Endpoints = r.endpoints.All()
 
 	lockCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	detach := context.AfterFunc(ctx, cancel)
-	o := r.lockOptions(key, member)
-	o.Current = func() membership.LockOptions { return r.lockOptions(key, member) }
 	l, err := r.client.LockAt(lockCtx, o)
 	detach()
 
@@ -122,11 +121,11 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 // lockOptions returns the options of a lock that this instance would take now.
 func (r *Registry) lockOptions(key string, member uint64) membership.LockOptions {
 	o := membership.LockOptions{
-		Key: key, Endpoints: r.endpoints.All(), TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
+		Key: key, TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
 		Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.config.Load().keys,
 	}
 	if r.Rejection != nil {
-		o.Trouble = r.Rejection()
+		o.Rejection = r.Rejection()
 	}
 	return o
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership"
 )
 
 // Attend implements [election.Registry]. It registers this daemon in etcd as a candidate for the election. Candidates are
@@ -23,13 +24,17 @@ func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 		return nil, err
 	}
 
-	lock, err := r.lock(ctx, r.prefix+"instances/"+self.Name, self.Member)
+	current := func() membership.LockOptions { return r.lockOptions(r.prefix+"instances/"+self.Name, self.Member) }
+	o := current()
+	o.Current = current
+
+	lock, err := r.lock(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	e := &localEntry{Lock: lock, stop: stop}
+	e := &attendanceEntry{Lock: lock, stop: stop}
 	e.following.Go(func() { r.follow(following, e, self.Member) })
 	return e, nil
 }
@@ -62,8 +67,8 @@ func (r *Registry) identify(ctx context.Context) (self election.Instance, inAlar
 // errMoved means that a daemon's registration in etcd names a member that is no longer on this host.
 var errMoved = errors.New("the registered etcd member is no longer on this host")
 
-// localEntry is the election registration of a daemon. It names the etcd member on the daemon's host, if there is one.
-type localEntry struct {
+// attendanceEntry is the election registration of a daemon. It names the etcd member on the daemon's host, if there is one.
+type attendanceEntry struct {
 	election.Lock
 	moved     atomic.Bool
 	stop      context.CancelFunc // stops the goroutine that runs [Registry.follow]
@@ -71,7 +76,7 @@ type localEntry struct {
 }
 
 // Held implements [election.Lock].
-func (e *localEntry) Held(d time.Duration) error {
+func (e *attendanceEntry) Held(d time.Duration) error {
 	if e.moved.Load() {
 		return errMoved
 	}
@@ -79,7 +84,7 @@ func (e *localEntry) Held(d time.Duration) error {
 }
 
 // Release implements [election.Lock].
-func (e *localEntry) Release(ctx context.Context) error {
+func (e *attendanceEntry) Release(ctx context.Context) error {
 	e.stop()
 	e.following.Wait() // the goroutine uses the registry's connections
 	return e.Lock.Release(ctx)
@@ -88,7 +93,7 @@ func (e *localEntry) Release(ctx context.Context) error {
 // follow sets e.moved when the etcd member on this host is replaced, which invalidates the registration e. It checks once
 // per lease duration. While etcd has an alarm, follow leaves e valid, because etcd would refuse to write a new
 // registration.
-func (r *Registry) follow(ctx context.Context, e *localEntry, member uint64) {
+func (r *Registry) follow(ctx context.Context, e *attendanceEntry, member uint64) {
 	for timer.Sleep(ctx, r.LeaseDuration) == nil {
 		if self, inAlarm, err := r.identify(ctx); err == nil && self.Member != member && !inAlarm {
 			e.moved.Store(true)

@@ -46,6 +46,8 @@ type site struct {
 	ca         *pkitest.CA // of all members
 	scheduled  []backup    // of all nights
 
+	afterNight func()
+
 	pruneOutput string // of the last night
 	isCapturing bool
 	segments    [][]string // the files of the logs before each day with a capture
@@ -67,7 +69,7 @@ func newPlainSite(t *testing.T, seed uint64) *site {
 }
 
 func newSiteWith(t *testing.T, seed uint64, prefix string) *site {
-	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), prefix: prefix, ca: pkitest.New(t)}
+	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), prefix: prefix, ca: pkitest.New(t), afterNight: func() {}}
 	s.now = time.Date(2020, 1, 1, 2, 0, 0, 0, time.UTC)
 	s.store = filepath.Join(s.dir, "store")
 	cmdline.Now = func() time.Time { return s.now }
@@ -141,6 +143,7 @@ func (s *site) night(m *member) backup {
 	b := s.save(m)
 	s.scheduled = append(s.scheduled, b)
 	s.pruneOutput = s.must(pruneLine+" --quiet", s.store)
+	s.afterNight()
 	return b
 }
 

@@ -20,19 +20,24 @@ import (
 // keptNights is the rule of [pruneLine].
 const keptNights = 3
 
-// expectLastNights checks that the store has the backups of the last nights, and that latest gives the data of the site's cluster.
-func (s *site) expectLastNights() {
+// expectScheduled checks that the store has the backups of the last nights.
+func (s *site) expectScheduled() {
 	s.Helper()
-	nights := s.scheduled[len(s.scheduled)-keptNights:]
-	for _, b := range nights {
+	for _, b := range s.scheduled[max(0, len(s.scheduled)-keptNights):] {
 		if !s.has(b) {
 			s.check(fmt.Errorf("the scheduled backup %s is gone", b.id))
 		}
 	}
+}
+
+// expectLastNights also checks that latest gives the data of the site's cluster.
+func (s *site) expectLastNights() {
+	s.Helper()
+	s.expectScheduled()
 
 	out, err := s.restoreLatest()
 	s.check(err)
-	if keys := s.restoredKeys(); !keys[nights[keptNights-1].key] || keys[testData] {
+	if keys := s.restoredKeys(); !keys[s.scheduled[len(s.scheduled)-1].key] || keys[testData] {
 		s.check(fmt.Errorf("latest is not the backup of production:\n%s", out))
 	}
 }

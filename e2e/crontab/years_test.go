@@ -45,6 +45,7 @@ const settleNights = 4
 // restore latest gives the newest data or names them. The operator reads a warning only now and then.
 func TestThreeYearsOfACrontab_long(t *testing.T) {
 	s := newSite(t, *seed)
+	s.afterNight = s.expectScheduled
 	for range settleNights {
 		s.night(s.member)
 	}

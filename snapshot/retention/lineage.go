@@ -42,16 +42,16 @@ func (l lineage) keepDisplaced(p Policy, now time.Time) {
 		return
 	}
 
-	var alone lineage
+	var without lineage
 	for _, d := range usual {
-		alone = append(alone, &Decision{Backup: d.Backup})
+		without = append(without, &Decision{Backup: d.Backup})
 	}
-	alone.keepByPolicy(p, now)
+	without.keepByPolicy(p, now)
 
 	for i, d := range usual {
-		d.KeepLog = d.KeepLog || alone[i].KeepLog
-		if !d.Keep && alone[i].Keep {
-			d.keep(strings.Join(alone[i].Reasons, ", ") + " (apart from the backups for changes of members)")
+		d.KeepLog = d.KeepLog || without[i].KeepLog
+		if !d.Keep && without[i].Keep {
+			d.keep(strings.Join(without[i].Reasons, ", ") + " (apart from the backups for changes of members)")
 		}
 	}
 }

@@ -46,7 +46,7 @@ type Backup struct {
 	// the later backups may come from a clone of the machine instead of the original.
 	IsBeforeMove bool
 
-	// IsForChange is true if etcdha took the backup by itself, before or after a change of members.
+	// IsForChange is true if the backup was taken for a change of members, before or after it.
 	IsForChange bool
 
 	// LogUntil is the time up to which the change log holds every change made after this backup. It is zero if no change

@@ -31,7 +31,7 @@ const (
 	// bulkSize is the size in bytes of the largest object that measures throughput. It is uploaded in several parts.
 	bulkSize = 32 << 20
 
-	// Each object that measures throughput is this many times larger than the one before.
+	// growth is the factor between the sizes of two successive objects that measure throughput.
 	growth = 8
 
 	// transferTime is the longest that the next of these objects may be expected to take.

@@ -27,7 +27,7 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 			Who       string    `json:"who"`
 			Host      string    `json:"host"`
 			Keys      string    `json:"keys"`
-			Trouble   string    `json:"trouble"`
+			Rejection string    `json:"rejection"`
 			Member    uint64    `json:"member"`
 			ClusterID uint64    `json:"clusterID"`
 			Since     time.Time `json:"since"`
@@ -45,7 +45,7 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 		_, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/")
 		if strings.HasPrefix(key, "instances/") {
 			registered = append(registered, status.Daemon{
-				Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since, Rejection: e.Trouble,
+				Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since, Rejection: e.Rejection,
 			})
 		} else {
 			active = e.Who

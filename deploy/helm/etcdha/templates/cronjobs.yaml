@@ -24,7 +24,7 @@
 {{- $_ := set $own "etcdNodes" $needs.etcdNodes -}}
 {{- $_ := set $own "hostNetwork" $needs.hostNetwork -}}
 {{- $args := list "daemon" "--config=/etc/etcdha/config.yaml" (printf "--once=%s" $job.name) (printf "--cluster=%s" ($cluster.name | replace "$(" "$$(")) -}}
-{{- /* The lock needs the login to etcd. */ -}}
+{{- /* Runs take turns through a lock in etcd, if the job has a login. */ -}}
 {{- if not (has "auth" $job.unused) -}}{{- $args = append $args "--no-overlap" -}}{{- end }}
 ---
 apiVersion: batch/v1
@@ -34,7 +34,7 @@ metadata:
 spec:
   schedule: {{ $job.schedule | quote }}
   timeZone: {{ $job.timeZone | quote }}
-  # A Job whose pod is on a failed node never ends, so Forbid would stop the schedule. With --no-overlap, runs take turns instead.
+  # A Job whose pod is on a failed node never ends, so Forbid would stop the schedule.
   concurrencyPolicy: Allow
   # After missed start times, Kubernetes starts one Job, for the latest of them.
   startingDeadlineSeconds: 604800
