@@ -88,7 +88,12 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 		return err
 	}
 
-	if !changed && !homesShown && !host.RunsReplacedProgram(ctx, "etcdha") {
+	isReplaced := host.RunsReplacedProgram(ctx, "etcdha", programOf(LoadUnit()))
+	if isReplaced {
+		s.ok("daemon", "restarts with the new binary")
+	}
+
+	if !changed && !homesShown && !isReplaced {
 		return nil
 	}
 	return s.Shell(ctx, applyUnit)

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
@@ -196,15 +195,15 @@ func properties(ctx context.Context, unit string) map[string]string {
 	return all
 }
 
-// RunsReplacedProgram reports whether the file of a unit's main process has been replaced since it started, as in an upgrade.
-func RunsReplacedProgram(ctx context.Context, unit string) bool {
-	return hasReplacedProgram(properties(ctx, unit)["MainPID"])
+// RunsReplacedProgram reports whether a unit's main process runs another file than the one at its path now, as after an upgrade.
+func RunsReplacedProgram(ctx context.Context, unit, program string) bool {
+	return hasReplacedProgram(properties(ctx, unit)["MainPID"], program)
 }
 
-func hasReplacedProgram(pid string) bool {
-	link := "/proc/" + pid + "/exe"
-	running, err := os.Stat(link) // this works even if the file has no name any more
-	return err == nil && running.Sys().(*syscall.Stat_t).Nlink == 0
+func hasReplacedProgram(pid, program string) bool {
+	running, runningErr := os.Stat("/proc/" + pid + "/exe") // this works even if the file has no name any more
+	installed, err := os.Stat(program)
+	return runningErr == nil && err == nil && !os.SameFile(running, installed)
 }
 
 // RestartRunning restarts the units that are not stopped, without waiting for them.

@@ -21,13 +21,13 @@ func TestAReplacedProgramIsNoticed(t *testing.T) {
 	t.Cleanup(func() { _ = process.Wait() }) // the end of the test kills it
 	pid := strconv.Itoa(process.Process.Pid)
 
-	if hasReplacedProgram(pid) {
+	if hasReplacedProgram(pid, program) {
 		t.Error("the program counts as replaced before the upgrade")
 	}
 
-	expect.NoError(t, os.WriteFile(program+".new", nil, 0o700))
-	expect.NoError(t, os.Rename(program+".new", program))
-	if !hasReplacedProgram(pid) {
+	expect.NoError(t, os.Rename(program, program+".old"))
+	expect.NoError(t, os.WriteFile(program, nil, 0o700))
+	if !hasReplacedProgram(pid, program) {
 		t.Error("the program does not count as replaced after the upgrade")
 	}
 }
