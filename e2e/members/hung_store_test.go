@@ -2,10 +2,12 @@ package members
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
 // The store accepts connections, and never answers. Its own retries would take five minutes.
@@ -23,4 +25,24 @@ clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot:
 		t.Errorf("exit code %d\n%s", code, log)
 	}
 	e2etest.ExpectAll(t, log, "the backup after the change has failed", "no answer in 15s")
+}
+
+func TestAChangeGivesUpOnAStoreWhoseWritesHang_long(t *testing.T) {
+	t.Parallel()
+	c, server := e2etest.StartCluster(t, "37", 1), e2etest.StartS3(t)
+	server.MakeBucket(t, "backups")
+	proxy := server.NewProxy(t)
+	proxy.Plan(s3test.Fault{Kind: s3test.Stall, Match: s3test.Matching(http.MethodPut, ""), Times: -1})
+
+	config := filepath.Join(t.TempDir(), "config.yaml")
+	e2etest.WriteFile(t, config, fmt.Sprintf(`{stores: {s: {url: %q}},
+  clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@daily"}}}]}`,
+		proxy.URL("backups", "etcd"), c.EndpointList(), c.TLSKeys()))
+
+	_, log, code := e2etest.Etcdha(t, "member", "add", "m2", "--learner", "--peer-urls=https://127.0.0.1:9", "--config", config)
+
+	if code != 0 {
+		t.Errorf("exit code %d\n%s", code, log)
+	}
+	e2etest.ExpectAll(t, log, "the backup after the change has failed", "not stored within 20s")
 }

@@ -27,8 +27,8 @@ type backupOptions struct {
 	seal     option.Seal
 	store    option.Store
 
-	save          backupFunc // nil until the stores are open
-	hasTriedFirst bool       // the backup before the first step was already attempted
+	save          func(_ context.Context, _ etcdclient.Config, isOptional bool) error // nil until the stores are open
+	hasTriedFirst bool                                                                // the backup before the first step was already attempted
 }
 
 const backupStep = "take a backup"
@@ -73,7 +73,7 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 
 	return func(ctx context.Context, config etcdclient.Config) error {
 		o.hasTriedFirst = true
-		err := o.save(ctx, config)
+		err := o.save(ctx, config, !o.isWanted())
 		return o.tolerate(ctx, c, "the backup has failed", fail.WithHint(err, "--no-backup skips the backup"))
 	}, nil
 }
@@ -124,7 +124,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 
 	err := o.open(ctx, c)
 	if err == nil {
-		err = o.save(ctx, config)
+		err = o.save(ctx, config, !o.store.IsTyped(c))
 	}
 	if err == nil {
 		return nil
@@ -169,6 +169,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 		return err
 	}
 
+	o.store.NeedsDirectory = o.store.IsImplied()
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
 		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)
@@ -185,8 +186,9 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	writer, _ := o.store.Settings.NewWriter(c, nil)
 	writer.IsUnasked = !o.store.IsTyped(c)
 
-	o.save = func(ctx context.Context, config etcdclient.Config) error {
+	o.save = func(ctx context.Context, config etcdclient.Config, isOptional bool) error {
 		fmt.Fprintln(c.Stderr, "-> "+backupStep)
+		writer.IsOptional = isOptional
 		kept, err := TakeBackup(ctx, writer, config, s)
 		if errors.Is(err, option.ErrOtherLineage) {
 			return o.skipOtherLineage(c, err)
@@ -207,7 +209,7 @@ func (o *backupOptions) skipOtherLineage(c *cmdline.Call, err error) error {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "%s", hint)
 	}
 
-	fmt.Fprintf(c.Stderr, "   no backup was taken: %v\n   %s\n", err, hint)
+	c.Log.Warn("no backup was taken", "error", err, "hint", hint)
 	return nil
 }
 

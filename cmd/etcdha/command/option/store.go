@@ -44,6 +44,9 @@ type Store struct {
 	// Deletes is set by a command that deletes backups which the user has not named one by one.
 	Deletes bool
 
+	// NeedsDirectory keeps a save from creating a missing directory, whose disk may not be mounted.
+	NeedsDirectory bool
+
 	WritesIfTyped bool // set by a command that writes only to stores on its command line
 
 	// NamesHosts is set by a command that can work on other hosts. It reports whether the user has named such hosts.

@@ -23,6 +23,9 @@ type Writer struct {
 	// those in the stores.
 	IsUnasked bool
 
+	// IsOptional makes SaveFrom give up after half a minute, or later for a large db.
+	IsOptional bool
+
 	contents backup.Contents
 	areTyped bool
 	settings Settings
@@ -68,6 +71,9 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 		if s.Catalogs, err = storesToContinue(ctx, s); err != nil {
 			return nil, err
 		}
+	}
+	if w.IsOptional {
+		return w.saveOptional(ctx, s, EndpointsOf(cluster))
 	}
 	return w.Save(ctx, s, EndpointsOf(cluster))
 }

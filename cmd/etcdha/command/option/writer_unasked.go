@@ -3,11 +3,13 @@ package option
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
 )
 
 // ErrOtherLineage means that the stores have backups, and the live cluster continues none of them. It may be a copy whose host
@@ -20,8 +22,29 @@ const unaskedTimeout = 15 * time.Second
 // continuation says how the backups in a store relate to the live cluster.
 type continuation struct{ isContinued, isEmpty bool }
 
-// storesToContinue returns the stores of s that answer in time. It fails if none does, or with [ErrOtherLineage].
-func storesToContinue(ctx context.Context, s snapshot.SaveOptions) (answering []*snapshot.Catalog, _ error) {
+// These constants give the time limit of a backup that is neither asked for nor needed. A canceled upload may take another ten
+// seconds to clean up.
+const (
+	optionalTime = 20 * time.Second
+	optionalRate = 5 << 20 // bytes of the db that add one second
+)
+
+// saveOptional is [Writer.Save] with a time limit, which grows with the size of the db.
+func (w *Writer) saveOptional(ctx context.Context, s snapshot.SaveOptions, endpoints []string) (*snapshot.Saved, error) {
+	limit := optionalTime + time.Duration(s.Member.Status.DbSize/optionalRate)*time.Second
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	saved, err := w.Save(limited, s, endpoints)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w: the backup was not stored within %s", storage.ErrUnavailable, limit)
+	}
+	return saved, err
+}
+
+// storesToContinue returns the stores of s that answer in time, and are empty or continued by the cluster. It fails if no store
+// answers. It returns [ErrOtherLineage] if some store has backups, and the cluster continues those of no store.
+func storesToContinue(ctx context.Context, s snapshot.SaveOptions) (usable []*snapshot.Catalog, _ error) {
 	found := make([]continuation, len(s.Catalogs))
 	errs := make([]error, len(s.Catalogs))
 
@@ -31,25 +54,35 @@ func storesToContinue(ctx context.Context, s snapshot.SaveOptions) (answering []
 	}
 	requests.Wait()
 
-	isContinued, areEmpty := false, true
+	var others []string // the stores of another lineage
+	isContinued := false
 	for i, catalog := range s.Catalogs {
-		if errs[i] == nil {
-			answering = append(answering, catalog)
+		switch {
+		case errs[i] != nil:
+		case found[i].isContinued || found[i].isEmpty:
+			usable = append(usable, catalog)
 			isContinued = isContinued || found[i].isContinued
-			areEmpty = areEmpty && found[i].isEmpty
+		default:
+			others = append(others, catalog.Store.String())
 		}
 	}
 
-	failed := errors.Join(errs...)
-	switch {
-	case len(answering) == 0:
-		return nil, failed
-	case !isContinued && !areEmpty:
+	if len(others) > 0 && !isContinued {
 		return nil, ErrOtherLineage
-	case failed != nil:
-		s.Log.Warn("the backup will not be saved to one of the stores", "error", failed)
 	}
-	return answering, nil
+	if len(usable) == 0 {
+		return nil, errors.Join(errs...)
+	}
+
+	for _, store := range others {
+		errs = append(errs, fmt.Errorf("%s: %w", store, ErrOtherLineage))
+	}
+	for _, err := range errs {
+		if err != nil {
+			s.Log.Warn("the backup will not be saved to one of the stores", "error", err)
+		}
+	}
+	return usable, nil
 }
 
 func findContinuation(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, m *snapshot.Member) (continuation, error) {
