@@ -24,8 +24,8 @@
 {{- $_ := set $own "etcdNodes" $needs.etcdNodes -}}
 {{- $_ := set $own "hostNetwork" $needs.hostNetwork -}}
 {{- $args := list "daemon" "--config=/etc/etcdha/config.yaml" (printf "--once=%s" $job.name) (printf "--cluster=%s" ($cluster.name | replace "$(" "$$(")) -}}
-{{- /* Runs take turns through a lock in etcd, if the job has a login. */ -}}
-{{- if not (has "auth" $job.unused) -}}{{- $args = append $args "--no-overlap" -}}{{- end }}
+{{- $isBackup := eq $job.name "snapshot" -}}
+{{- if $isBackup -}}{{- $args = append $args "--no-overlap" -}}{{- end }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -35,7 +35,12 @@ spec:
   schedule: {{ $job.schedule | quote }}
   timeZone: {{ $job.timeZone | quote }}
   # A Job whose pod is on a failed node never ends, so Forbid would stop the schedule.
+  {{- if $isBackup }}
+  # A long backup may finish: with --no-overlap, the next one waits for it.
   concurrencyPolicy: Allow
+  {{- else }}
+  concurrencyPolicy: Replace
+  {{- end }}
   # After missed start times, Kubernetes starts one Job, for the latest of them.
   startingDeadlineSeconds: 604800
   {{- range $limit := list "successfulJobsHistoryLimit" "failedJobsHistoryLimit" }}
