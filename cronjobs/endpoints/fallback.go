@@ -72,7 +72,12 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 
 	backup, storeErr := f.readBackup(ctx)
 	addresses, _ := host.Addresses() // without them, only the data directory shows this host's member
-	backup.URLs = peersOfThisHost(ctx, backup.URLs, local.OwnURLs, etcd.Endpoints, addresses)
+	peers := peersOfThisHost(ctx, backup.URLs, local.OwnURLs, etcd.Endpoints, addresses)
+	if peers == nil && len(backup.URLs) > 0 {
+		storeErr = errNotListed
+	}
+
+	backup.URLs = peers
 	backup = othersWithTLS(backup, etcd)
 	if found := f.probe(ctx, etcd, backup); len(found.URLs) > 0 {
 		return found, nil
@@ -89,6 +94,8 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 
 	return record{}, errors.Join(storeErr, f.diagnoseAll(ctx, etcd, all))
 }
+
+var errNotListed = errors.New("the newest backup lists no member on this host, so its members may be of another cluster")
 
 // peersOfThisHost returns the client URLs of a cluster's other members. It returns none unless the configured member belongs to
 // that cluster, because another cluster may share the store and the CA.

@@ -73,7 +73,7 @@ func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string 
 	if !hasOthers || len(f.probe(asking, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
 		return etcd.Endpoints
 	}
-	return slices.Concat(f.firstAnswering(ctx, etcd, sources).URLs, etcd.Endpoints)
+	return slices.Concat(f.firstAnswering(asking, etcd, sources).URLs, etcd.Endpoints)
 }
 
 // Others looks for members at URLs that are not endpoints of the connection. It returns the URLs that answer, and the ID of
