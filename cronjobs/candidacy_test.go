@@ -43,6 +43,7 @@ func (w *world) startCapturing(follows bool) (n *node, terms, captures *[]string
 	w.capture = func(ctx context.Context, _ string, _ CaptureRun) error {
 		w.change(func() { *captures = append(*captures, timeOfDay()) })
 		<-ctx.Done()
+		time.Sleep(w.lastUpload)
 		return nil
 	}
 
@@ -154,6 +155,22 @@ func TestOnlyADaemonWithOneCapturedClusterStays(t *testing.T) {
 		err := n.configure(func(f *config.File) { f.Clusters = append(f.Clusters, named("d", w.job(jobname.Verify, "@daily"))) })
 		if err != nil || stays() {
 			t.Errorf("with a second cluster, it stays: %t, %v", stays(), err)
+		}
+	})
+}
+
+func TestAReloadDoesNotWaitForASlowStore(t *testing.T) {
+	tell(t, "2026-03-10T09:10:00Z", func(w *world) {
+		w.lastUpload = 25 * time.Second
+		n, _, captures := w.startCapturing(true)
+		w.until("09:20:00")
+		n.addEndpoint()
+		w.until("09:30:00")
+		n.stop()
+
+		w.same("captures", *captures, []string{"09:10:15", "09:20:01"})
+		if now := timeOfDay(); now != "09:30:25" {
+			t.Errorf("the shutdown has ended at %s, and not with the last upload", now)
 		}
 	})
 }

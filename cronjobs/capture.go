@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 )
 
 // Capturer is a [Worker] that can write every change in its cluster to a store.
@@ -57,10 +58,7 @@ func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 	run.Report = func(complete time.Time, err, damage error) { c.updateCapture(state, complete, err, damage) }
 
 	for logged := ""; ; {
-		err := func() (err error) {
-			defer fail.Recover(c.log, &err)
-			return worker.Capture(ctx, run)
-		}()
+		err := t.captureOnce(ctx, worker, run)
 		if ctx.Err() != nil {
 			return
 		}
@@ -75,6 +73,25 @@ func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 			return
 		}
 	}
+}
+
+// reloadWait is how long a reload waits for a capture to store its last changes.
+const reloadWait = time.Second
+
+// captureOnce calls [Capturer.Capture]. During a reload, it does not wait long for a slow store, because that would pause the captures
+// to all other stores. The next configuration's capture reads the same changes again, and a store accepts only one of the two uploads.
+func (t *term) captureOnce(ctx context.Context, worker Capturer, run CaptureRun) error {
+	c := t.opened.cluster
+	call := timer.Start(func() (_ struct{}, err error) {
+		defer fail.Recover(c.log, &err)
+		return struct{}{}, worker.Capture(ctx, run)
+	})
+
+	_, err := call.Wait(ctx, reloadWait, nil)
+	if !c.keepsCandidacy() {
+		_, err = call.Wait(context.WithoutCancel(ctx), 0, nil)
+	}
+	return err
 }
 
 // updateCapture stores the state that a capture has reported.

@@ -50,6 +50,7 @@ type world struct {
 	save    func(ctx context.Context) (string, error)
 
 	emergencies []status.Backup
+	lastUpload  time.Duration // how long the capture of [world.startCapturing] takes to stop
 
 	stores []status.Store   // as they are seen; nil: not at all
 	log    *strings.Builder // for instances that are created from now on; nil: their logs are dropped
