@@ -62,7 +62,7 @@ func sizeOf(head []byte) (int64, error) {
 
 	if db.Extent() > maxDB {
 		return 0, fail.WithHint(fail.Verificationf("the db is too large to unpack: %d GiB (limit: %d GiB)", db.Extent()>>30, maxDB>>30),
-			"unpack the file with the tool that packed it, then pass the extracted db")
+			unpackYourself)
 	}
 	return db.Extent(), nil
 }

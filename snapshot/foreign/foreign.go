@@ -143,7 +143,7 @@ func (u *unpacker) explain(err error) error {
 	case u.err != nil:
 		return u.err
 	case errors.Is(err, zip.ErrAlgorithm), errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return fail.WithHint(err, "unpack the file with the tool that packed it, then pass the extracted db")
+		return fail.WithHint(err, unpackYourself)
 	case errors.Is(err, fail.ErrVerification):
 		return err
 	}
@@ -152,7 +152,7 @@ func (u *unpacker) explain(err error) error {
 
 // unpackLayers unpacks up to the given number of nested formats from r, and writes the snapshot to the output.
 func (u *unpacker) unpackLayers(r io.Reader, layers int) error {
-	in := bufio.NewReaderSize(r, headSize)
+	in := bufio.NewReaderSize(&layerReader{unpacker: u, layer: r}, headSize)
 	head, err := in.Peek(headSize)
 	if err != nil && err != io.EOF {
 		return err
@@ -220,7 +220,7 @@ func (u *unpacker) decrypt(r io.Reader, layers int) error {
 func (u *unpacker) unpackTar(r io.Reader) error {
 	a := archive{unpacker: u}
 	files := tar.NewReader(r)
-	for {
+	for count := 1; ; count++ {
 		header, err := files.Next()
 		if err == io.EOF {
 			break
@@ -229,7 +229,12 @@ func (u *unpacker) unpackTar(r io.Reader) error {
 			return err
 		}
 
-		if header.FileInfo().Mode().IsRegular() {
+		switch {
+		case count > maxFiles:
+			return errTooManyFiles
+		case header.Size > maxUnpacked:
+			return errTooMuch
+		case header.FileInfo().Mode().IsRegular():
 			if err := a.add(header.Name, files); err != nil {
 				return err
 			}
@@ -245,10 +250,15 @@ func (u *unpacker) unpackTar(r io.Reader) error {
 }
 
 func (u *unpacker) unpackZip(size int64) error {
-	files, err := zip.NewReader(u, size)
+	limited := &zipDirectoryReader{ReaderAt: u}
+	files, err := zip.NewReader(limited, size)
 	if err != nil {
 		return err
 	}
+	if len(files.File) > maxFiles {
+		return errTooManyFiles
+	}
+	limited.isLifted = true
 
 	u.isZip = true
 	a := archive{unpacker: u}
@@ -274,11 +284,8 @@ func (u *unpacker) unpackZip(size int64) error {
 
 // ReadAt reads from the packed file. It fails once the context is canceled, and records failures in u.err.
 func (u *unpacker) ReadAt(p []byte, off int64) (int, error) {
-	if u.err == nil {
-		u.err = u.ctx.Err()
-	}
-	if u.err != nil {
-		return 0, u.err
+	if err := u.checkContext(); err != nil {
+		return 0, err
 	}
 
 	n, err := u.r.ReadAt(p, off)
@@ -286,6 +293,14 @@ func (u *unpacker) ReadAt(p []byte, off int64) (int, error) {
 		u.err = err
 	}
 	return n, err
+}
+
+// checkContext returns the failure in u.err, which may be that the context has ended.
+func (u *unpacker) checkContext() error {
+	if u.err == nil {
+		u.err = u.ctx.Err()
+	}
+	return u.err
 }
 
 // Write writes unpacked data to the output, and records a failure in u.err.
