@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Target is the desired membership of a cluster.
@@ -65,6 +66,10 @@ func ParseTarget(data []byte) (Target, error) {
 
 // targetDocument returns the only YAML document in data that is not empty, with its text values in quotes.
 func targetDocument(data []byte) ([]byte, error) {
+	if err := textfile.CheckYAMLSize(data); err != nil {
+		return nil, err
+	}
+
 	var only *yamlnode.Node
 	for decoder := yamlnode.NewDecoder(bytes.NewReader(data)); ; {
 		document := new(yamlnode.Node)

@@ -138,6 +138,11 @@ func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 		contents: make(map[string]content), schedules: make(map[scheduleKey]parsed),
 	}
 
+	if err := textfile.CheckYAMLSize(data); err != nil {
+		r.fail(0, err.Error(), "check the name of the file, or divide the clusters among several daemons")
+		return nil, r.errors
+	}
+
 	var file *File
 	if root := r.parse(data); root != nil {
 		file = r.file(entry{line: root.Line, node: root})
