@@ -38,7 +38,7 @@ func Follow(file string, removed, current []string) (bool, error) {
 	}
 
 	// Parse the edited text again to make sure that the edit has worked.
-	text := replaceList(string(data), list, wanted)
+	text := listEdit{strings.SplitAfter(string(data), "\n"), list, wanted}.apply()
 	if written, _ := findEndpointList([]byte(text), current); written == nil || !slices.Equal(valuesOf(written), wanted) {
 		return false, fmt.Errorf("%s, line %d: this form of a list cannot be edited", file, list.Line)
 	}
@@ -69,33 +69,4 @@ func valuesOf(list *yaml.Node) (values []string) {
 		values = append(values, item.Value)
 	}
 	return values
-}
-
-// replaceList returns the YAML text with the items of a list replaced by urls. It returns "" if it cannot locate the items.
-func replaceList(text string, list *yaml.Node, urls []string) string {
-	lines := strings.SplitAfter(text, "\n")
-	first := list.Content[0]
-	last := list.Content[len(list.Content)-1]
-	if last.Line > len(lines) {
-		return ""
-	}
-
-	before, _, hasFirst := strings.Cut(lines[first.Line-1], first.Value)
-	_, after, hasLast := strings.Cut(lines[last.Line-1], last.Value)
-	if !hasFirst || !hasLast {
-		return ""
-	}
-	before = strings.TrimRight(before, `"'`)
-	after = strings.TrimLeft(after, `"'`)
-
-	separator := ", "
-	if list.Style&yaml.FlowStyle == 0 {
-		separator = "\n" + before
-		if strings.Contains(text, "\r\n") {
-			separator = "\r" + separator
-		}
-	}
-
-	items := `"` + strings.Join(urls, `"`+separator+`"`) + `"`
-	return strings.Join(slices.Replace(lines, first.Line-1, last.Line, before+items+after), "")
 }
