@@ -63,12 +63,20 @@ func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *Inst
 	}
 
 	r := &InstallerRestore{Installer: i}
-	r.program, err = exec.LookPath(i.Word())
+	r.program, err = findInstaller(i)
 	if err != nil {
 		return nil, fail.WithHint(err, "add the directory that contains %s to PATH", i.Word())
 	}
 	r.snapshot, err = snapshotOutside(file, i.Recovery.Data)
 	return r, err
+}
+
+// findInstaller returns the path of the installer's program. The unit's path comes first, because sudo may have another PATH.
+func findInstaller(i *installer.Installer) (string, error) {
+	if program := i.Server.Program; filepath.Base(program) == i.Word() && HasContent(program) {
+		return program, nil
+	}
+	return exec.LookPath(i.Word())
 }
 
 // checkInstallerSettings refuses settings that contain another host's addresses. The restore would succeed with them,

@@ -24,7 +24,7 @@ func serverOf(host fs.FS, usual *installer.Installer, u service) installer.Serve
 		return s
 	}
 	if len(u.command) > 0 {
-		s.Args = u.command[1:]
+		s.Program, s.Args = u.command[0], u.command[1:]
 	}
 
 	named := cmp.Or(u.environment[strings.ToUpper(usual.Name)+"_CONFIG_FILE"], s.Value("config", "c"))

@@ -8,6 +8,7 @@ import (
 // Server holds the settings with which a host starts an installer that runs etcd.
 type Server struct {
 	UnitFiles   []string // paths of the unit, its drop-ins and its environment files
+	Program     string   // the program in the unit's command line, or ""
 	Args        []string // the unit's command line, without the program
 	Environment map[string]string
 
