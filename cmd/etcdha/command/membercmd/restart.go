@@ -150,6 +150,9 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if err != nil {
 		return err
 	}
+	if o.etcd != "" && !o.backup.isOn() {
+		work.Warnings = append(work.Warnings, "no backup will be taken, and an upgrade cannot be undone: pass --store URL")
+	}
 	if o.dryRun {
 		return o.printPlan(c, restarts, work)
 	}
