@@ -17,6 +17,8 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -51,6 +53,7 @@ type verdictJSON struct {
 	Daemons  []daemonJSON  `json:"daemons"` // the working daemons, or null if unknown
 	Keys     string        `json:"keysNote,omitempty"`
 	Files    string        `json:"filesNote,omitempty"`
+	Guard    string        `json:"guardNote,omitempty"`
 
 	verdict status.Verdict
 	active  string // the active daemon for text output, such as "cp1" or "not known"
@@ -147,7 +150,8 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON) {
 
 		verdicts = append(verdicts, verdictJSON{
 			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
-			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), v, activeDaemon(cluster), cluster.KnownDaemons(),
+			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), guardNote(cluster),
+			v, activeDaemon(cluster), cluster.KnownDaemons(),
 		})
 	}
 	return verdicts
@@ -174,6 +178,15 @@ func keysNote(c status.Cluster) string {
 	return "backup " + c.Latest(status.Rehearsed).ID + " has objects that are encrypted at rest: " + stage.Detail
 }
 
+// guardNote returns a note if this host has a member of the cluster that would start without its data, or "".
+func guardNote(c status.Cluster) string {
+	setup := etcdflags.OfHost("/")
+	if fmt.Sprintf("%x", setup.Owner().Cluster) != c.ID || !host.NeedsGuard(setup) {
+		return ""
+	}
+	return "etcd on this host would start even after losing its data. To prevent that: etcdha member guard"
+}
+
 func (v verdictJSON) print(w io.Writer) {
 	colours := map[string]string{status.Safe.String(): console.Green, status.Warning.String(): console.Yellow, status.Danger.String(): console.Red}
 	mark := func(level string) string { return console.Paint(w, colours[level], fmt.Sprintf("%-7s", level)) }
@@ -196,7 +209,7 @@ func (v verdictJSON) print(w io.Writer) {
 	if len(v.daemons) > 0 {
 		console.Printf(w, "  daemons  %s\n", v.daemons.String())
 	}
-	for _, note := range []string{v.Files, v.Keys} {
+	for _, note := range []string{v.Files, v.Keys, v.Guard} {
 		if note != "" {
 			console.Printf(w, "  note     %s\n", note)
 		}
