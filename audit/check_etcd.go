@@ -36,7 +36,7 @@ var etcdChecks = []Check{
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
 		Why:   "While an alarm is active, etcd accepts no writes."},
-	{ID: "etcd-space", Topic: topicEtcd, judge: judgeMembers,
+	{ID: "etcd-space", Topic: topicEtcd, judge: judgeSpace,
 		Title: "the databases are far below their quota and not badly fragmented",
 		Why:   "A database that reaches its quota stops all writes."},
 	{ID: "etcd-disks", Topic: topicEtcd, judge: judgeDisks,
@@ -163,6 +163,24 @@ func judgeMembers(o *observation, r *Result) {
 				warning.broken = o.etcd.Health(m) != membership.Healthy
 			}
 		}
+	}
+}
+
+// judgeSpace checks the size of each db. It passes only if every quota is known.
+func judgeSpace(o *observation, r *Result) {
+	judgeMembers(o, r)
+	if r.Verdict != Passed {
+		return
+	}
+
+	var unseen []string
+	for _, m := range o.etcd.Listed() {
+		if m.Status != nil && m.Status.DBSizeQuota == 0 {
+			unseen = append(unseen, m.Label())
+		}
+	}
+	if len(unseen) > 0 {
+		r.needs("the quota of %s: run etcdha on each of their hosts, as root", strings.Join(unseen, ", "))
 	}
 }
 

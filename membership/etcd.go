@@ -189,7 +189,7 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 		return Status{}, errProxy(endpoint)
 	}
 
-	info := c.cachedHTTPInfo(ctx, endpoint, r)
+	info := c.cachedHTTPInfo(ctx, endpoint, r, server.Addr)
 	s := Status{
 		ClusterID:   r.Header.ClusterId,
 		MemberID:    quorum.ID(r.Header.MemberId),

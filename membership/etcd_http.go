@@ -2,10 +2,13 @@ package membership
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +36,7 @@ type httpInfo struct {
 }
 
 // cachedHTTPInfo returns the facts about a member that its status response lacks. It queries each endpoint only once.
-func (c *EtcdClient) cachedHTTPInfo(ctx context.Context, endpoint string, status *pb.StatusResponse) httpInfo {
+func (c *EtcdClient) cachedHTTPInfo(ctx context.Context, endpoint string, status *pb.StatusResponse, server net.Addr) httpInfo {
 	c.mu.Lock()
 	info, asked := c.httpInfos[endpoint]
 	c.mu.Unlock()
@@ -50,11 +53,14 @@ func (c *EtcdClient) cachedHTTPInfo(ctx context.Context, endpoint string, status
 		info.quota = c.fetchHTTPInfo(ctx, endpoint, "/metrics").quota
 	}
 
-	if !etcdflags.Complete(info.flags) {
-		if own := localFlags(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
+	if !etcdflags.Complete(info.flags) && isOnThisHost(server) {
+		if own := etcdflags.OfMember(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
 			info.commandLine = append([]string{}, info.flags...)
 			info.flags = own
 		}
+	}
+	if info.quota == 0 { // k3s and RKE2 serve no HTTP at the client URL
+		info.quota = configuredQuota(info.flags)
 	}
 
 	c.mu.Lock()
@@ -70,15 +76,29 @@ func (c *EtcdClient) isOld(endpoint string) bool {
 	return isOldVersion(c.httpInfos[endpoint].version)
 }
 
-// localFlags returns the settings of a member that runs on this host, including the settings from its environment and
-// configuration file. It returns nil if the member does not run on this host.
-func localFlags(member datadir.Owner) []string {
-	for _, files := range datadir.Running() {
-		if owner, err := files.Owner(); err == nil && owner == member {
-			return etcdflags.OfProcess(files.PID)
-		}
+// isOnThisHost reports whether a connection leads to this host.
+func isOnThisHost(server net.Addr) bool {
+	tcp, isTCP := server.(*net.TCPAddr)
+	if !isTCP { // a Unix socket
+		return server != nil
 	}
-	return nil
+
+	own, _ := net.InterfaceAddrs() // after an error, only loopback counts
+	return tcp.IP.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(tcp.IP)
+	})
+}
+
+// configuredQuota returns the quota in bytes that a member's settings give it, or 0 if they are not known.
+func configuredQuota(flags []string) int64 {
+	const unset = 2 << 30 // DefaultQuotaBytes in server/storage/quota.go of etcd
+
+	quota, err := strconv.ParseInt(etcdflags.Setting(flags, etcdflags.Quota, "0"), 10, 64)
+	if err != nil || quota < 0 {
+		return 0
+	}
+	return cmp.Or(quota, unset)
 }
 
 // StartTime returns when the etcd at an endpoint started, or the zero time if its metrics do not include the start time.

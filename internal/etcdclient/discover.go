@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -55,4 +56,21 @@ func srvHint(domain, service string) string {
 		return "_" + srv.GetSRVService("etcd-client", service, scheme) + "._tcp." + domain
 	}
 	return fmt.Sprintf("the members must be listed in the SRV records %s for https://, and %s for http://", record("https"), record("http"))
+}
+
+// peerLookupTimeout limits [DiscoverPeers]. It is short, because DNS may be down in a disaster.
+const peerLookupTimeout = 3 * time.Second
+
+// DiscoverPeers returns the peer URLs in the SRV records from which etcd --discovery-srv bootstraps. It returns none after an error.
+func DiscoverPeers(ctx context.Context, domain, service string) (urls []string) {
+	ctx, cancel := context.WithTimeout(ctx, peerLookupTimeout)
+	defer cancel()
+
+	for _, scheme := range []string{"https", "http"} {
+		_, records, _ := net.DefaultResolver.LookupSRV(ctx, srv.GetSRVService("etcd-server", service, scheme), "tcp", domain)
+		for _, r := range records {
+			urls = append(urls, scheme+"://"+net.JoinHostPort(strings.TrimSuffix(r.Target, "."), fmt.Sprint(r.Port)))
+		}
+	}
+	return urls
 }

@@ -31,19 +31,9 @@ func Bootstraps(s *etcdflags.Setup) (bootstraps, known bool) {
 func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err error) {
 	const byHand = "edit the etcd configuration by hand, and set --initial-cluster-state=existing"
 
-	bootstraps, known := Bootstraps(s)
-	if !known {
+	if _, known := Bootstraps(s); !known {
 		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which etcdha has not read. "+
 			"So etcdha cannot tell whether etcd would bootstrap a new cluster after losing its data", s.Path), byHand)
-	}
-
-	for _, flag := range []string{"discovery", "discovery-srv", "discovery-endpoints"} {
-		if s.Value(flag) != "" {
-			if !bootstraps {
-				return "", "", nil
-			}
-			return "", "", fail.WithHint(fail.Unsafef("%s has --%s, which cannot be combined with --initial-cluster", s.Path, flag), byHand)
-		}
 	}
 
 	var own []string
@@ -53,32 +43,11 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 	return s.Joining(strings.Join(own, ","))
 }
 
-// Process returns the PID of a member that runs on this host, or 0 if no such process is visible.
-//
-// Process must not pick an impostor, because root will run and copy the executable of the chosen process. Any user could
-// start an etcd on a copy of the member's data. So if the host has a manifest or unit for the member, the process must
-// have opened the db that this manifest or unit names. If the host has none, the process must be the only one with the
-// given cluster ID and member ID.
+// Process returns the PID of a member that runs on this host, or 0 if no such process is visible. Root may run and copy the
+// executable of that process; see [etcdflags.ProcessOf].
 func Process(cluster uint64, member quorum.ID) int {
-	return processOf(datadir.Owner{Member: uint64(member), Cluster: cluster}, func() *etcdflags.Setup { return etcdflags.OfHost("/") })
-}
-
-func processOf(member datadir.Owner, readSetup func() *etcdflags.Setup) int {
-	found := slices.DeleteFunc(datadir.Running(), func(files datadir.Files) bool {
-		owner, err := files.Owner()
-		return err != nil || owner != member
-	})
-	if len(found) == 0 {
-		return 0
-	}
-
-	if setup := readSetup(); setup.Owner() == member {
-		found = slices.DeleteFunc(found, func(files datadir.Files) bool { return !files.HasOpen(datadir.In(setup.DataDir()).DB) })
-	}
-	if len(found) != 1 {
-		return 0
-	}
-	return found[0].PID
+	owner := datadir.Owner{Member: uint64(member), Cluster: cluster}
+	return etcdflags.ProcessOf(owner, func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 }
 
 // Here returns the cluster member that runs on this host, or nil. If several members run on this host, Here returns the

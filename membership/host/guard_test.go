@@ -45,7 +45,8 @@ func TestGuarded(t *testing.T) {
 		{"a host that is guarded", unit,
 			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380 --initial-cluster-state existing\n", ""},
 		{"a host with discovery that has joined", unit,
-			start + "--name m1 --discovery-srv=example.com --initial-cluster-state existing\n", ""},
+			start + "--name m1 --discovery-srv=example.com --initial-cluster-state existing\n",
+			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380 --initial-cluster-state existing\n"},
 		{"a unit with all members", unit,
 			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380 --initial-cluster-state new\n",
 			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380 --initial-cluster-state existing\n"},
@@ -60,9 +61,6 @@ func TestGuarded(t *testing.T) {
 // What etcd would refuse, or ignore, is not written.
 func TestSetupsThatCannotBeGuarded(t *testing.T) {
 	for _, c := range []struct{ name, file, text, reason string }{
-		{"discovery", unit,
-			start + "--name=m1 --discovery-srv=example.com\n",
-			"--discovery-srv, which cannot be combined with --initial-cluster"},
 		{"a file in a container", manifest, "spec:\n  containers:\n  - command: [etcd, --name=m1, --config-file=/etcd.yml]\n    image: " +
 			"etcd\n", "a configuration file, which etcdha has not read"},
 	} {

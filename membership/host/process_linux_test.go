@@ -60,17 +60,17 @@ func TestAProcessOnACopyIsNotTheMember(t *testing.T) {
 	without := func() *etcdflags.Setup { return etcdflags.OfHost(t.TempDir()) }
 
 	first := holdOpen(t, copied, os.O_RDWR)
-	if got := processOf(member, withSetup); got != 0 {
+	if got := etcdflags.ProcessOf(member, withSetup); got != 0 {
 		t.Errorf("the member is stopped, and is taken for process %d", got)
 	}
-	if got := processOf(member, without); got != first {
+	if got := etcdflags.ProcessOf(member, without); got != first {
 		t.Errorf("without a setup, the only process is %d, not %d", first, got)
 	}
 	holdOpen(t, own, os.O_RDONLY) // as the service can
-	if want, got := holdOpen(t, own, os.O_RDWR), processOf(member, withSetup); got != want {
+	if want, got := holdOpen(t, own, os.O_RDWR), etcdflags.ProcessOf(member, withSetup); got != want {
 		t.Errorf("the member is process %d, not %d", want, got)
 	}
-	if got := processOf(member, without); got != 0 {
+	if got := etcdflags.ProcessOf(member, without); got != 0 {
 		t.Errorf("without a setup, process %d is chosen among two", got)
 	}
 }

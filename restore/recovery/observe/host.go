@@ -125,6 +125,12 @@ func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all [
 		all = append(all, dbfile.Member{Name: name, PeerURLs: []string{url}, ClientURLs: clients})
 	}
 
+	if domain := setup.Value("discovery-srv"); domain != "" {
+		for _, url := range etcdclient.DiscoverPeers(ctx, domain, setup.Value("discovery-srv-name")) {
+			all = append(all, dbfile.Member{PeerURLs: []string{url}})
+		}
+	}
+
 	var servers []string
 	for _, urls := range h.APIServer.DownOverrides {
 		servers = append(servers, urls...)
