@@ -44,7 +44,12 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	config.Cert = found.Cert
 	config.Key = found.Key
 
-	own := slices.IndexFunc(found.Endpoints, IsLocal)
+	setup := etcdflags.OfHost("/")
+	isOwn := func(url string) bool {
+		return IsLocal(url) || slices.Contains(etcdflags.Values(setup.Flags, "advertise-client-urls"), url)
+	}
+
+	own := slices.IndexFunc(found.Endpoints, isOwn)
 	if own < 0 {
 		return
 	}
@@ -56,8 +61,8 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	}
 
 	// The local member is down, so find the other members in its data directory.
-	stored := MembersIn(ctx, log, cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default), found.Endpoints[own])
-	others := slices.DeleteFunc(slices.Concat(found.Endpoints, stored.URLs), IsLocal)
+	stored := MembersIn(ctx, log, cmp.Or(setup.DataDir(), datadir.Default), found.Endpoints[own])
+	others := slices.DeleteFunc(slices.Concat(found.Endpoints, stored.URLs), isOwn)
 	slices.Sort(others)
 	others = slices.Compact(others)
 	if len(others) > 0 {
@@ -103,8 +108,8 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 		found.Endpoints = f.Servers
 		source = f.Path
 		found.CACert, found.Cert, found.Key = apiserver.Certificates(f)
-	} else if urls := setup.Value("listen-client-urls"); urls != "" {
-		found.Endpoints = []string{ownURL(strings.Split(urls, ","))}
+	} else if setup.Value("listen-client-urls") != "" {
+		found.Endpoints = []string{clientURL(setup)}
 		source = "the flags of etcd"
 		found.CACert = fileOf(setup, "trusted-ca-file")
 		found.Cert, found.Key = clientCertificate(setup)
@@ -137,6 +142,28 @@ func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
 // on the host is unknown, fileOf returns the value unchanged, so that an error message can show it.
 func fileOf(setup *etcdflags.Setup, setting string) string {
 	return cmp.Or(setup.OnHost(setup.Value(setting)), setup.Value(setting))
+}
+
+// clientURL returns the URL at which a client on this host reaches the etcd of a setup. That is an address at which etcd listens,
+// unless the certificate is valid only for a name or address that etcd advertises.
+func clientURL(setup *etcdflags.Setup) string {
+	listening := etcdflags.Values(setup.Flags, "listen-client-urls")
+	candidates := []string{ownURL(listening)}
+
+	chain, err := etcdclient.CertificatesIn(fileOf(setup, "cert-file"))
+	if err != nil || IsNotHTTPS(candidates[0]) {
+		return candidates[0]
+	}
+
+	for _, url := range listening {
+		candidates = append(candidates, ownURL([]string{url}))
+	}
+	candidates = append(candidates, etcdflags.Values(setup.Flags, "advertise-client-urls")...)
+
+	isCovered := func(url string) bool {
+		return slices.ContainsFunc(etcdclient.Hosts(url), func(name string) bool { return chain[0].VerifyHostname(name) == nil })
+	}
+	return candidates[max(0, slices.IndexFunc(candidates, isCovered))]
 }
 
 // ownURL converts etcd's listen URLs to one URL that a client on the same host can dial.

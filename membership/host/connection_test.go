@@ -1,7 +1,9 @@
 package host
 
 import (
+	"crypto/x509"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -60,6 +63,24 @@ func TestEtcdOfAnInstallerIsAskedWhereItListens(t *testing.T) {
 		setup := &etcdflags.Setup{Flags: []string{"--listen-client-urls=" + listening}, Installer: &installer.Installer{Cert: "connection.go"}}
 		if got, _ := FindEtcd(nil, setup, ""); got.Endpoints[0] != want {
 			t.Errorf("%q: got %v, want %s", listening, got.Endpoints, want)
+		}
+	}
+}
+
+func TestAMemberIsReachedByANameInItsCertificate(t *testing.T) {
+	const loopback, address, name = "https://127.0.0.1:2379", "https://192.0.2.1:2379", "https://m1.example.com:2379"
+	ca := pkitest.New(t)
+
+	for want, names := range map[string]x509.Certificate{
+		loopback: {IPAddresses: []net.IP{net.ParseIP("192.0.2.1"), net.ParseIP("127.0.0.1")}},
+		address:  {IPAddresses: []net.IP{net.ParseIP("192.0.2.1")}},
+		name:     {DNSNames: []string{"m1.example.com"}},
+	} {
+		cert, _ := ca.Issue(t, "server", func(c *x509.Certificate) { c.IPAddresses, c.DNSNames = names.IPAddresses, names.DNSNames })
+		flags := []string{"--listen-client-urls=" + address + "," + loopback, "--advertise-client-urls=" + name, "--cert-file=" + cert}
+
+		if got, _ := FindEtcd(nil, &etcdflags.Setup{Flags: flags}, ""); got.Endpoints[0] != want {
+			t.Errorf("got %v, want %s", got.Endpoints, want)
 		}
 	}
 }

@@ -21,9 +21,10 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 		return
 	}
 
+	addresses, _ := host.Addresses() // without them, the endpoints stay as they are
 	i := slices.IndexFunc(cluster.Members, func(m *snapshot.Member) bool {
 		url := withScheme(set.Etcd, m.Endpoint)
-		return slices.Contains(endpoints, url) && host.IsLocal(url)
+		return slices.Contains(endpoints, url) && host.IsAt(ctx, url, addresses)
 	})
 	if i < 0 {
 		return
