@@ -165,7 +165,7 @@ func (v *View) finishStore(s *source) *Step {
 	switch {
 	case len(on) == 0, v.hasFile() && v.Salvage != nil:
 	case v.lacksBackup(s) && v.canSave(s) && !slices.Contains(v.skipped, Save):
-		return newStep(Save, on[:1], v.save)
+		return newStep(Save, append(on[:1:1], v.withOwnStore(s)...), v.save)
 	case isComparable && !v.hasDone(Compare) && !slices.Contains(v.skipped, Compare):
 		return newStep(Compare, on[:1], v.compare)
 	}
@@ -175,6 +175,15 @@ func (v *View) finishStore(s *source) *Step {
 // savers returns the hosts that reach both the cluster and the store.
 func (v *View) savers(s *source) []*Host {
 	return filter(v.Readers(), func(h *Host) bool { return h.votes(s.state) || slices.Contains(v.apiServers(s), h) })
+}
+
+// withOwnStore returns the hosts of the cluster whose newest backup is not the one that the recovery uses. They do not share the
+// store of the other hosts, so each needs its own backup of the restored cluster.
+func (v *View) withOwnStore(s *source) []*Host {
+	return v.where(func(h *Host) bool {
+		hasOther := h.Backup != nil && h.Backup.ID != v.Backup.ID && len(h.Backup.Failed) == 0
+		return hasOther && h.Service == ServiceRuns && h.votes(s.state)
+	})
 }
 
 // lacksBackup reports whether the cluster was restored after its newest backup.
