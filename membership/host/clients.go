@@ -16,9 +16,8 @@ import (
 // The result omits the programs that [Etcd] and [APIServer] return. Pass the result only to [Control.Restart].
 func Clients(ctx context.Context) (all []*Program) {
 	renewed := renewedFiles()
-	for _, pod := range otherManifests("") {
-		isOwn := slices.Contains([]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}, pod.Name)
-		if isOwn || !pod.Restarts || !mountsAny(pod, renewed) {
+	for _, pod := range OtherPods() {
+		if !pod.Restarts || !mountsAny(pod, renewed) {
 			continue
 		}
 
@@ -29,6 +28,13 @@ func Clients(ctx context.Context) (all []*Program) {
 		}
 	}
 	return all
+}
+
+// OtherPods returns the static pods of this host that are not a part of kubeadm's control plane.
+func OtherPods() []*staticpod.Pod {
+	return slices.DeleteFunc(otherManifests(""), func(pod *staticpod.Pod) bool {
+		return slices.Contains([]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}, pod.Name)
+	})
 }
 
 // renewedFiles returns the files that kubeadm certs renew writes, and the kubeconfig of kubelet.

@@ -37,6 +37,8 @@ type Report struct {
 	IsNode         bool   // kubeadm has set up the host as a Kubernetes node
 	JoinFailed     bool   // the kubeadm join that [JoinNode] started has failed
 
+	OtherPods []OtherPod
+
 	Etcd   Etcd
 	CAKeys []string // files that may hold the key of etcd's CA
 
@@ -48,6 +50,7 @@ type Report struct {
 	Secrets    []string // the SHA-256 of each secret file of the etcdha service
 	HasService bool     // the etcdha service is enabled
 	StoreDirs  []string // see [Service.StoreDirs]
+	KeptPaths  []string // the paths in [Service.Files], apart from those in the service's own directory
 	KeptCAKey  string   // the file in CAKeys that the host's backups include, or ""
 
 	Unfinished []unfinished.Work
@@ -98,12 +101,15 @@ func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) 
 		r.IsStacked = host.IsStacked(f) && !strings.HasSuffix(r.Etcd.File, ".service")
 	}
 
+	r.OtherPods = otherPods()
+
 	r.Clusters = l.Service.Clusters
 	r.Secrets = slices.Collect(maps.Values(l.Service.secrets()))
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
 	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
 	r.CAKeys = keysOfCA(ca)
 	r.StoreDirs = l.Service.StoreDirs
+	r.KeptPaths = l.Service.keptPaths()
 	r.KeptCAKey = l.Service.firstBackedUp(r.CAKeys)
 
 	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the calling command holds the host's lock
@@ -115,7 +121,7 @@ func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) 
 func localEtcd() Etcd {
 	setup := etcdflags.OfHost("/")
 	e := Etcd{
-		File: setup.Path, Flags: onHost(setup, setup.Flags), Version: setup.Server().Version, Owner: setup.Owner(),
+		File: setup.Path, Flags: onHost(setup.Flags, setup.OnHost), Version: setup.Server().Version, Owner: setup.Owner(),
 		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err), IsPod: setup.Image != "", Program: setup.Program(),
 	}
 	if setup.Installer != nil {
@@ -124,11 +130,12 @@ func localEtcd() Etcd {
 	return e
 }
 
-// onHost returns flags without duplicates, and with container paths translated to host paths.
-func onHost(setup *etcdflags.Setup, flags []string) (settings []string) {
+// onHost returns flags without duplicates, and with container paths translated to host paths. translate returns "" for an
+// unknown path.
+func onHost(flags []string, translate func(string) string) (settings []string) {
 	for name, value := range etcdflags.Each(flags) {
 		if strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") {
-			value = cmp.Or(setup.OnHost(value), value)
+			value = cmp.Or(translate(value), value)
 		}
 		settings = append(settings, "--"+name+"="+value)
 	}

@@ -172,6 +172,7 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 				Files: []provision.Entry{{Path: host.UnitFile, Content: []byte(idleUnit), Mode: 0o600}},
 			},
 			User:         "etcd",
+			UID:          400,
 			Certificates: []provision.Certificate{{KeyFile: "/etc/etcd/peer.key"}, {KeyFile: "/etc/etcd/client.key", IsOptional: true}},
 		}
 		const reload = "systemctl daemon-reload"
@@ -179,7 +180,7 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 		do(m, provision.Install, m2)
 		expectEqual(t, "commands", m.commands(), []string{
 			"getent passwd etcd", "getent group etcd", "groupadd --system etcd",
-			"useradd --system --no-create-home --shell=/sbin/nologin --gid=etcd etcd",
+			"getent passwd 400", "useradd --uid=400 --system --no-create-home --shell=/sbin/nologin --gid=etcd etcd",
 			"chown etcd /etc/etcd/peer.key", reload,
 		})
 

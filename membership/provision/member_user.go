@@ -3,6 +3,7 @@ package provision
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 func (m Member) withOwnUser(ctx context.Context) Member {
 	if m.IsOwn {
 		m.User, m.Group = host.Etcd().User(ctx), ""
+		m.UID, m.GID = 0, 0
 	}
 	return m
 }
@@ -39,10 +41,13 @@ func (m Member) missingAccounts(ctx context.Context) (user, group string) {
 }
 
 // createUser creates the missing user and group of etcd.
+//
+// They get the ids that they have on the existing member's host, if those are free. Another id could be the one that the etcdha
+// service has on the other hosts, and needs here too for a shared store.
 func (m Member) createUser(ctx context.Context) error {
 	user, group := m.missingAccounts(ctx)
 	if group != "" {
-		if err := run(ctx, "groupadd", "--system", group); err != nil {
+		if err := run(ctx, "groupadd", append(idFlag(ctx, "group", "--gid", m.GID), "--system", group)...); err != nil {
 			return err
 		}
 	}
@@ -50,7 +55,16 @@ func (m Member) createUser(ctx context.Context) error {
 	if user == "" {
 		return nil
 	}
-	return run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+cmp.Or(m.Group, user), user)
+	args := append(idFlag(ctx, "passwd", "--uid", m.UID), "--system", "--no-create-home", "--shell=/sbin/nologin")
+	return run(ctx, "useradd", append(args, "--gid="+cmp.Or(m.Group, user), user)...)
+}
+
+// idFlag returns the flag that asks for an id. It returns nothing if the id is 0, or an account in the database has it.
+func idFlag(ctx context.Context, database, flag string, id uint64) []string {
+	if id == 0 || run(ctx, "getent", database, fmt.Sprint(id)) == nil {
+		return nil
+	}
+	return []string{fmt.Sprint(flag, "=", id)}
 }
 
 // keysForUser returns the key files that must be given to the etcd user. It omits keys that another program may also use.

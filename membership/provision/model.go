@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -43,6 +44,7 @@ type Model struct {
 	Program     string // a path to the running binary on the member's host
 	ProgramSum  string
 	User, Group string // "" for root
+	UID, GID    uint64
 
 	// Public maps the name of a flag to the certificates or revocation lists in its file, in PEM.
 	Public map[string][]byte
@@ -70,7 +72,7 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	}
 	m.CommandLine, _ = process.CmdLine() // the command line was just read successfully
 	m.Running = flags
-	m.Flags = onHost(setup, flags)
+	m.Flags = onHost(flags, func(name string) string { return pathOnHost(setup, pid, name) })
 	m.Image = setup.Image
 	m.Program = programOf(pid)
 	m.Hostname, _ = os.Hostname()
@@ -83,12 +85,21 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 		return m, err
 	}
 
-	uid, gid := status.UIDs[1], status.GIDs[1] // the effective ids
+	m.UID, m.GID = status.UIDs[1], status.GIDs[1] // the effective ids
 	m.Addresses = addresses
-	m.User = nameOf(ctx, "passwd", uid)
-	m.Group = nameOf(ctx, "group", gid)
-	m.readFiles(setup, accountOf(pid, uid, gid))
+	m.User = nameOf(ctx, "passwd", m.UID)
+	m.Group = nameOf(ctx, "group", m.GID)
+	m.readFiles(setup, accountOf(pid, m.UID, m.GID))
 	return m, m.readPublic()
+}
+
+// pathOnHost converts a path of a member's process to the path on the host, or returns "". The mounts of the process decide if
+// the host has no unit or manifest, as after docker run.
+func pathOnHost(setup *etcdflags.Setup, pid int, name string) string {
+	if setup.Path != "" || !filepath.IsAbs(name) {
+		return setup.OnHost(name)
+	}
+	return mountpoint.Outside(pid, name)
 }
 
 // nameOf returns the name of a user or group. It returns "" for root, and the numeric id if the account has no name.
@@ -161,6 +172,7 @@ type Member struct {
 	ProgramSum string // the SHA-256 of [Setup.Binary]
 
 	User, Group  string
+	UID, GID     uint64 // the ids for these accounts if they have to be created, or 0 for any
 	Certificates []Certificate
 	Shared       map[string][]byte // CAs and revocation lists, by path
 	DBSize       int64             // in bytes
@@ -176,7 +188,8 @@ type Member struct {
 // existing members and their hosts.
 func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 	flags := setup.Flags
-	n := Member{Setup: setup, ProgramSum: m.ProgramSum, User: m.User, Group: m.Group, Shared: make(map[string][]byte)}
+	n := Member{Setup: setup, ProgramSum: m.ProgramSum, User: m.User, Group: m.Group, UID: m.UID, GID: m.GID}
+	n.Shared = make(map[string][]byte)
 
 	add := func(kind, certFile, keyFile string) {
 		ca := "trusted-ca-file"

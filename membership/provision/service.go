@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -29,6 +30,17 @@ func (s Service) firstBackedUp(names []string) string {
 		}
 	}
 	return ""
+}
+
+// keptPaths implements [Report.KeptPaths]. It omits presets, whose files differ between hosts.
+func (s Service) keptPaths() []string {
+	return slices.DeleteFunc(slices.Clone(s.Files), func(name string) bool {
+		return !filepath.IsAbs(name) || strings.HasPrefix(name, filepath.Dir(s.Config)+"/")
+	})
+}
+
+func (*Local) findMissing(_ context.Context, paths []string) ([]string, error) {
+	return host.MissingFiles(paths), nil
 }
 
 // secrets returns the SHA-256 of each file in the service's directory, by path. It omits the configuration file.

@@ -91,7 +91,7 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 		p.Corrected = append(p.Corrected, "--"+name+"="+want[name])
 	}
 
-	p.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: onHost(setup, setup.Flags), Binary: n.Model.Setup.Binary}
+	p.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: onHost(setup.Flags, setup.OnHost), Binary: n.Model.Setup.Binary}
 	if setup.Value("data-dir") == "" {
 		p.Flags = append(p.Flags, "--data-dir="+setup.DataDir())
 	}

@@ -51,7 +51,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
 		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.checkPorts, r.planRewiring,
-		r.checkCertificates, r.checkServiceVersions, r.checkRemainingAPI,
+		r.checkCertificates, r.checkServiceVersions, r.checkServiceFiles, r.checkRemainingAPI,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err
@@ -194,7 +194,7 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 			}
 		case r.arrivalAt(h) != nil:
 		case !r.ownsHostEtcd(d):
-			w.add(h, "leave it as it is: it has no unit or manifest of this member")
+			w.add(h, "leave its etcd as it is: it has no unit or manifest of this member")
 		case d.isUndone():
 			w.add(h, "take back what was prepared for %s", d.Name)
 		case d.IsNode:
@@ -231,7 +231,7 @@ func (r *Rollout) checkCAKey() {
 
 // isDeclaredGone reports whether the user has declared the host of a member lost. It returns false if the member still responds.
 func (r *Rollout) isDeclaredGone(d *departure) bool {
-	if m := r.seen.Member(d.ID); m != nil && m.Status != nil {
+	if r.answers(d) {
 		return false
 	}
 	return d.IsGone || slices.ContainsFunc(r.Gone, d.isCalled)

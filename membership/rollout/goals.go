@@ -7,11 +7,13 @@ import (
 	"math"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
@@ -142,6 +144,9 @@ func (r *Rollout) resolveNewMember(ctx context.Context, d remote.Destination, pe
 	if net.ParseIP(name) != nil || r.WholeNodes {
 		name = h.NodeName
 	}
+	if dnsName := r.nameLikeMembers(ctx, h, d.Host); dnsName != "" && len(peerURLs) > 0 {
+		peerURLs = []string{provision.URLAt(peerURLs[0], dnsName)}
+	}
 	if h.hasOwnSetup(ctx) {
 		name = cmp.Or(h.setting("name"), name)
 		peerURLs = h.peerURLs()
@@ -152,6 +157,32 @@ func (r *Rollout) resolveNewMember(ctx context.Context, d remote.Destination, pe
 
 	r.destinations[name] = d
 	return name, peerURLs, nil
+}
+
+// nameLikeMembers returns the DNS name for the URLs of a new member, if all members have only names in their URLs. It returns ""
+// otherwise, or if no such name leads to the host. typed is the host as the user has given it.
+func (r *Rollout) nameLikeMembers(ctx context.Context, h *machine, typed string) string {
+	var names []string
+	for _, m := range r.seen.Listed() {
+		names = slices.Concat(names, etcdclient.Hosts(m.PeerURLs...), etcdclient.Hosts(withoutLoopback(m.ClientURLs)...))
+	}
+	isAddress := func(name string) bool { return net.ParseIP(name) != nil }
+	if r.WholeNodes || len(names) == 0 || slices.ContainsFunc(names, isAddress) {
+		return ""
+	}
+
+	_, domain, _ := strings.Cut(names[0], ".")
+	var candidates []string
+	for _, name := range slices.DeleteFunc([]string{typed, h.Name}, isAddress) {
+		label, _, _ := strings.Cut(name, ".")
+		candidates = append(candidates, strings.TrimSuffix(label+"."+domain, "."), name)
+	}
+
+	i := slices.IndexFunc(candidates, func(name string) bool { return h.has(ctx, name) })
+	if i < 0 {
+		return ""
+	}
+	return candidates[i]
 }
 
 // resolveMember returns the name of the member that argument refers to. argument has the form [USER@]NAME[:PORT], where

@@ -45,6 +45,9 @@ type fakeHost struct {
 	report                     *apiserver.Report // nil without an apiserver
 	isNode, isAPIServerStopped bool
 	isAPIServerBroken          bool
+	rejectsAPIPort             bool
+	otherPods                  []provision.OtherPod // each names the controlPlaneEndpoint
+	keptPaths, missingPaths    []string
 
 	restarting
 }
@@ -127,8 +130,12 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 	switch name {
 	case "look":
 		report := h.look()
-		report.KeptCAKey = h.keptCAKey
+		report.KeptCAKey, report.KeptPaths, report.OtherPods = h.keptCAKey, h.keptPaths, h.otherPods
 		return report, nil
+	case "find-pods-naming":
+		return h.otherPods, nil
+	case "find-missing":
+		return slices.DeleteFunc(decode[[]string](request), func(name string) bool { return !slices.Contains(h.missingPaths, name) }), nil
 	case "check-unit":
 		return nil, errors.New("etcd has no unit")
 	case "describe":
@@ -163,7 +170,8 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 	case "set-endpoints":
 		return true, nil
 	case "describe-node":
-		return provision.Node{Endpoint: "192.0.2.100:6443", Files: []provision.NodeFile{{Path: "/keys.yaml", Content: []byte("key")}}}, nil
+		files := []provision.NodeFile{{Path: "/keys.yaml", Content: []byte("key")}}
+		return provision.Node{Endpoint: "192.0.2.100:6443", Port: 6443, Files: files}, nil
 	case "plan-node-files":
 		return h.planNodeFiles(decode[[]provision.NodeFile](request)), nil
 	case "probe-api":
@@ -221,6 +229,11 @@ func (h *fakeHost) planSetup(n provision.Newcomer) (p provision.SetupPlan) {
 }
 
 func (s *site) connect(ports provision.Ports) error {
+	for _, url := range slices.Concat(ports.Open...) { // before anything listens, a rejection looks like a closed port
+		if strings.HasSuffix(url, ":6443") && s.host(addressOf([]string{url})).rejectsAPIPort {
+			return errors.New("cannot connect to " + url)
+		}
+	}
 	for _, urls := range append(ports.Open, ports.New...) {
 		if len(urls) > 0 && s.host(addressOf(urls)).hasFirewall {
 			return errors.New("cannot connect to " + urls[0])

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
-	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
@@ -79,6 +78,7 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	if err := r.planNodeFiles(ctx, h, w); err != nil {
 		return err
 	}
+	r.reportOmittedPods(h, w)
 	w.add(h, "run kubeadm join as a control-plane node, with a guarded etcd")
 	return nil
 }
@@ -137,19 +137,20 @@ func withJoinHint(a *arrival, err error) error {
 		"to take the node out, so that it can be added again: %s", a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
 }
 
-// checkLeavingNode returns an error if the controlPlaneEndpoint resolves only to the leaving node.
+// checkLeavingNode returns an error if the controlPlaneEndpoint depends on the leaving node.
 func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 	node, err := r.describeNode(ctx)
 	if err != nil {
 		return err
 	}
 
-	addresses, _ := host.LookupHost(ctx, append(etcdclient.Hosts("https://"+node.Endpoint), "")[0])
+	name := addressOf([]string{"https://" + node.Endpoint})
+	addresses, _ := host.LookupHost(ctx, name)
 	if slices.Equal(addresses, []string{d.Address()}) {
 		return fail.WithHint(fail.Unsafef("the controlPlaneEndpoint %s leads only to %s", node.Endpoint, d.Name),
 			"first put a load balancer in front of the nodes: docs/loadbalancer.md")
 	}
-	return nil
+	return r.checkEndpointPods(ctx, d, append(addresses, name))
 }
 
 // drainNodes drains the nodes whose members are about to be removed, and stops their apiservers.

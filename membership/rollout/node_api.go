@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -69,6 +71,9 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	r.Progress.Doing(stageAwaitNode.of(a.Name))
 	_, err := provision.AwaitNode.On(ctx, a.host, r.Wait)
 	if err == nil {
+		err = r.checkAPIFromOutside(ctx, a)
+	}
+	if err == nil {
 		return nil
 	}
 
@@ -87,6 +92,27 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 		}
 	}
 	return fail.ReplaceHint(err, "fix the error on %s, and repeat the command\nto give it up, run: %s", a.host, advice.Nodes.Line(removal))
+}
+
+// checkAPIFromOutside has another node connect to the apiserver of a new node. A firewall may keep out all but the node itself.
+func (r *Rollout) checkAPIFromOutside(ctx context.Context, a *arrival) error {
+	node, err := r.describeNode(ctx)
+	if err != nil {
+		return err
+	}
+
+	i := slices.IndexFunc(r.hosts, func(h *machine) bool { return h != a.host && h.IsNode })
+	if i < 0 {
+		return nil
+	}
+
+	_, err = provision.Connect.On(ctx, r.hosts[i], provision.Ports{Open: [][]string{{apiURL(a, node)}}})
+	return err
+}
+
+// apiURL returns the URL at which the apiserver of a new node listens.
+func apiURL(a *arrival, node *provision.Node) string {
+	return "https://" + net.JoinHostPort(a.Address(), strconv.Itoa(node.Port))
 }
 
 // remainingNodes returns the hosts that have a member and an apiserver after the change.

@@ -85,3 +85,34 @@ func TestPlanOfANodeNamesItsFilesAndTheLoadBalancer(t *testing.T) {
 	expect.Contains(t, fmt.Sprint(work.Lines), "m2 set aside its own /keys.yaml", "m2 copy from m1: /keys.yaml")
 	expect.Contains(t, work.Warnings, "unless 192.0.2.100:6443 leads to a new node")
 }
+
+func TestNodeStaysWhileAFirewallHidesItsSuccessor(t *testing.T) {
+	const line = "replace m1 m4 --control-plane"
+	s := newSite(t, "m1 leader").stacked()
+	s.host("m4").rejectsAPIPort = true
+
+	for range 2 { // the second command continues the first
+		_, err := s.do(line)
+		expect.Contains(t, err, "cannot connect to https://192.0.2.4:6443")
+		expect.Contains(t, s.state(), "m1 "+withMember+" node=true")
+	}
+
+	s.host("m4").rejectsAPIPort = false
+	s.must(line)
+	expect.Contains(t, s.state(), "m1 "+bare)
+}
+
+func TestTheLastPodWithTheAddressOfTheAPIStays(t *testing.T) {
+	s := newSite(t, "m1 leader").stacked()
+	kubeVIP := []provision.OtherPod{{Name: "kube-vip", Path: "/etc/kubernetes/manifests/kube-vip.yaml"}}
+	s.host("m1").otherPods = kubeVIP
+	expect.Contains(t, strings.Join(s.must("add m2 --control-plane").work.Warnings, "\n"), "not copied from m1: the static pod kube-vip")
+
+	before := s.state()
+	_, err := s.do("remove m1 --control-plane")
+	expect.Contains(t, fail.Hint(err), "copy /etc/kubernetes/manifests/kube-vip.yaml")
+	s.isAt(before)
+
+	s.host("m2").otherPods = kubeVIP
+	s.must("remove m1 --control-plane")
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -56,7 +57,9 @@ func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
 	for _, d := range r.journal.Departures {
 		switch h := d.host; {
 		case h == nil, d.isUndone(), h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
-		case !r.ownsHostEtcd(d) && (h.HasService || h.Etcd.File != ""): // the host has been reinstalled
+		case !r.ownsHostEtcd(d) && h.Etcd.File != "": // the host has been reinstalled
+		case !r.ownsHostEtcd(d) && h.HasService && !r.answers(d):
+			r.leaveToUser("%s still has the etcdha service and its secrets; if they are of this cluster, %s", h, advice.CleanUp)
 		case h.Clusters > 1:
 			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)
 		case hasOtherService:
@@ -66,6 +69,12 @@ func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
 		}
 	}
 	return all
+}
+
+// answers reports whether a leaving member still answers. Its host is then in use for this cluster, even without a unit for etcd.
+func (r *Rollout) answers(d *departure) bool {
+	m := r.seen.Member(d.ID)
+	return m != nil && m.Status != nil
 }
 
 // checkServiceVersions returns an error if a new host has a different etcdha version installed. The service setup would

@@ -43,3 +43,18 @@ func TestTheKeyThatNewBackupsLackIsNamed(t *testing.T) {
 		expect.Contains(t, strings.Join(lines, "\n"), "its backups will lack it: copy /pki/ca-key.pem of m1 there")
 	}
 }
+
+// The change itself creates the certificate, so only the other path is needed beforehand.
+func TestAMissingPathOfTheBackupsIsNamedBeforeTheChange(t *testing.T) {
+	s := newSite(t, three)
+	s.host("m1").keptPaths = []string{"/pki", "/etc/app/key.pem"}
+	s.host("m4").missingPaths = s.host("m1").keptPaths
+	before := s.state()
+
+	_, err := s.do("add m4")
+	expect.Contains(t, err, "the backups include /etc/app/key.pem, which m4 lacks")
+	s.isAt(before)
+
+	s.host("m4").missingPaths = []string{"/pki"}
+	s.must("add m4")
+}

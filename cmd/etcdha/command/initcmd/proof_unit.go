@@ -138,7 +138,8 @@ func (o *outcome) err() error {
 	for _, dir := range o.Unwritable {
 		hints = append(hints,
 			fmt.Sprintf("the service cannot write to %s; if that holds only backups, run: chown -R etcdha: %s", dir, text.Quote(dir)),
-			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
+			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha",
+			"if the service of another host already writes there, keep the owner, and give etcdha that user's id: usermod --uid ID etcdha")
 	}
 
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
