@@ -28,6 +28,8 @@ import (
 //	flags         for each command that connects to etcd
 //	member-flags  for each etcdha member command
 //	add-prints    a text that etcdha member add has to print
+//	store         the directory for the backups; the default is /var/backups/etcd
+//	sudo          if it is not empty, the operator logs in as a user with sudo
 //	check         a script for each new host
 //
 // @NAME, @ADDRESS and @NUMBER stand for the name of a host, its address, and the last number of that. @STATE is "new" on the first
@@ -35,20 +37,29 @@ import (
 type form struct {
 	*cluster
 	name    string
+	version string // of etcd, such as 3.7
 	parts   map[string]string
 	members []*node
+}
+
+func newForm(t *testing.T, name string) *form {
+	parts := map[string]string{"members": "1", "unit": "etcd", "data": "/var/lib/etcd", "store": "/var/backups/etcd"}
+	return &form{cluster: newLab(t), name: name, version: "3.7", parts: parts}
 }
 
 func readForm(t *testing.T, name string) *form {
 	archive, err := txtar.ParseFile(filepath.Join("testdata/forms", name+".txtar"))
 	check(t, err)
 
-	f := &form{cluster: newLab(t), name: name, parts: map[string]string{"members": "1", "unit": "etcd", "data": "/var/lib/etcd"}}
+	f := newForm(t, name)
 	for _, file := range archive.Files {
 		f.parts[file.Name] = string(file.Data)
 	}
 	return f
 }
+
+// ipv6Prefix and the last number of its IPv4 address give the IPv6 address of a host, if its form has one (RFC 3849).
+const ipv6Prefix = "2001:db8::"
 
 func lastNumber(n *node) string { return path.Ext(n.address)[1:] }
 
@@ -144,6 +155,9 @@ func (f *form) prepare(n *node) *node {
 	n.must("systemctl daemon-reload\n" + f.part(n, "package"))
 	if script := f.parts["certificates"]; script != "" {
 		n.must(f.expand(n, certificates+script) + "rm -r /root/ca")
+	}
+	if f.parts["sudo"] != "" {
+		n.allowOnlySudo()
 	}
 	return n
 }

@@ -25,41 +25,56 @@ var (
 	singleForms = []string{"hard-way", "loopback", "cfssl", "debian", "playbook", "pigsty", "kubeadm", "nohup"}
 
 	// installerForms and guideForms start with several members. Together, they would reach the time limit of one story.
-	installerForms = []string{"etcdadm", "autobase", "ocean", "chef", "kubeasz", "kubekey"}
-	guideForms     = []string{"percona", "blog", "contrib", "follow-me", "no-data-dir", "kubeadm-external"}
+	installerForms = []string{"autobase", "ocean", "chef", "kubeasz", "kubekey"}
+	guideForms     = []string{"blog", "contrib", "follow-me", "no-data-dir", "kubeadm-external"}
 )
 
 func TestTwoFormsOfAMember(t *testing.T) { playForms(t, "3.7", gateForms) }
-
-func TestFormsOfEtcd37(t *testing.T) { playForms(t, "3.7", singleForms) }
 
 func TestFormsOfEtcd35(t *testing.T) { playForms(t, "3.5", slices.Concat(gateForms, singleForms)) }
 
 func TestInstallerFormsOfEtcd37(t *testing.T) { playForms(t, "3.7", installerForms) }
 
-func TestInstallerFormsOfEtcd35(t *testing.T) { playForms(t, "3.5", installerForms) }
-
 func TestGuideFormsOfEtcd37(t *testing.T) { playForms(t, "3.7", guideForms) }
 
-func TestGuideFormsOfEtcd35(t *testing.T) { playForms(t, "3.5", guideForms) }
-
-// playForms plays a whole life on each form. No step waits for a job of the service, and no command gets a second try.
 func playForms(t *testing.T, version string, names []string) {
 	t.Parallel()
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := readForm(t, name)
-			f.startMembers()
-			added, successor := f.bootHost(), f.bootHost()
-
-			f.startClient()
-			f.protect()
-			f.add(added)
-			f.changeSettings(version)
-			f.replaceSecond(successor)
-			f.loseDataAndRecover()
+			f.version = version
+			f.live()
 		})
+	}
+}
+
+// live plays the whole life of a form. No step waits for a job of the service, and no command gets a second try.
+func (f *form) live() {
+	f.startMembers()
+	added, successor := f.bootHost(), f.bootHost()
+	f.startClient()
+
+	for _, step := range []func(){
+		f.protect,
+		func() { f.add(added) },
+		f.changeSettings,
+		func() { f.replaceSecond(successor) },
+		f.loseDataAndRecover,
+	} {
+		step()
+		f.expectNoDanger()
+	}
+}
+
+// expectNoDanger runs status. It may warn, as of a daemon that has just started, or of two voters.
+func (f *form) expectNoDanger() {
+	f.t.Helper()
+	r := f.members[0].run("etcdha status")
+	f.logf("%s", r.stdout)
+
+	if r.code != 0 && r.code != 13 || strings.Contains(r.stdout, "  danger ") {
+		f.t.Errorf("status has the exit code %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 }
 
@@ -87,8 +102,8 @@ func (f *form) protect() {
 	}
 
 	f.put("before-save")
-	f.etcdha("snapshot save --store /var/backups/etcd", 0)
-	f.etcdha("init --store /var/backups/etcd --hosts "+strings.Join(hosts, ","), 0)
+	f.etcdha("snapshot save --store "+f.parts["store"], 0)
+	f.etcdha("init --store "+f.parts["store"]+" --hosts "+strings.Join(hosts, ","), 0)
 }
 
 func (f *form) add(n *node) {
@@ -108,14 +123,14 @@ func (f *form) add(n *node) {
 }
 
 // changeSettings changes two settings. It also renews the certificates, if a host has the key of the CA.
-func (f *form) changeSettings(version string) {
+func (f *form) changeSettings() {
 	f.put("before-set")
 	f.etcdha("member restart --ssh --set quota-backend-bytes=3000000000 --set auto-compaction-retention=2h", 0)
 
-	want := map[string]any{"quota-backend-bytes": 3e9, "auto-compaction-retention": "2h0m0s", "etcd-version": version}
+	want := map[string]any{"quota-backend-bytes": 3e9, "auto-compaction-retention": "2h0m0s", "etcd-version": f.version}
 	for _, n := range f.members {
 		got := n.effectiveSettings()
-		got["etcd-version"] = got["etcd-version"].(string)[:len(version)]
+		got["etcd-version"] = got["etcd-version"].(string)[:len(f.version)]
 		for key := range want {
 			if got[key] != want[key] {
 				f.t.Errorf("%s: %s is %v, want %v", n.name, key, got[key], want[key])
@@ -180,7 +195,9 @@ func (f *form) listMembers(n *node) string {
 	f.t.Helper()
 	list := f.etcdctl(n, "member list | cut -d , -f 2- | sort")
 	for _, host := range f.nodes {
-		list = strings.ReplaceAll(list, "//"+host.name+":", "//"+host.address+":")
+		for _, name := range []string{host.name, host.name + "." + domain, "[" + ipv6Prefix + lastNumber(host) + "]"} {
+			list = strings.ReplaceAll(list, "//"+name+":", "//"+host.address+":")
+		}
 	}
 	return list
 }
@@ -193,10 +210,10 @@ func (n *node) memberName() string {
 // effectiveSettings returns what etcd has logged at its last start, without what belongs to its host or to its first start.
 func (n *node) effectiveSettings() (settings map[string]any) {
 	n.t.Helper()
-	own := regexp.MustCompile(`\b(` + n.name + `|` + n.memberName() + `|` + n.address + `)\b|\.` + lastNumber(n) + `:`)
+	own := regexp.MustCompile(fmt.Sprintf(`\b(%s|%s|%s)\b|\.%[4]s:|::%[4]s\]`, n.name, n.memberName(), n.address, lastNumber(n)))
 	record := own.ReplaceAllString(n.must("start-record"), "HOST")
 	check(n.t, json.Unmarshal([]byte(record), &settings))
-	for _, key := range []string{"ts", "initial-cluster", "initial-cluster-state", "initial-cluster-token", "member-initialized"} {
+	for _, key := range strings.Fields("ts initial-cluster initial-cluster-state initial-cluster-token member-initialized discovery-srv") {
 		delete(settings, key)
 	}
 	return settings
@@ -205,13 +222,20 @@ func (n *node) effectiveSettings() (settings map[string]any) {
 // isCopy compares the settings, the user, and the owners and modes of the files.
 func (f *form) isCopy(n, model *node) {
 	f.t.Helper()
-	if diff := cmp.Diff(model.effectiveSettings(), n.effectiveSettings()); diff != "" {
+	settings := model.effectiveSettings()
+
+	// A new host gets a unit without a container, and the paths of the existing host.
+	isContainer := settings["data-dir"] == containerDataDir
+	if isContainer {
+		settings["data-dir"], settings["member-dir"] = "/var/lib/etcd", "/var/lib/etcd/member"
+	}
+	if diff := cmp.Diff(settings, n.effectiveSettings()); diff != "" {
 		f.t.Errorf("the settings differ (-%s +%s):\n%s", model.name, n.name, diff)
 	}
 
 	line := "ps -o user= -C etcd"
 	for _, name := range slices.Sorted(maps.Keys(f.parts)) {
-		if strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "/usr/lib") {
+		if strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "/usr/lib") && !isContainer {
 			file := strings.Replace(name, strings.TrimSpace(f.parts["unit"])+".service", "$(own-unit)", 1)
 			line += "; stat -c '" + name + " %U:%G %a' " + file
 		}

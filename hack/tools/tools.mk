@@ -33,7 +33,7 @@ LAB := ip=iproute2 haproxy nginx=libnginx-mod-stream openssl
 
 # Programs that run on the nodes of e2e/lab. busybox must be the static one.
 NODES := age buildah conntrack containerd curl dbus-daemon=dbus dnsmasq=dnsmasq-base haproxy ip=iproute2 \
-  iptables openssl ps=procps runc ssh=openssh-client \
+  iptables openssl podman ps=procps runc ssh=openssh-client \
   sshd=openssh-server sudo systemctl=systemd tcsh /usr/lib/cni/ptp=containernetworking-plugins /var/lib/dpkg/info/busybox-static.list=busybox-static
 
 # Programs that run on the hosts of e2e/install.

@@ -11,8 +11,8 @@ import (
 var longestOnHosts = []string{
 	"TestThreeDaemons", "TestCauses", "TestAudit", "TestRestoredTwice", "TestAuditOfKeysAndDisks",
 
-	lives, "TestFormsOfEtcd35", "TestFormsOfEtcd37",
-	"TestInstallerFormsOfEtcd35", "TestInstallerFormsOfEtcd37", "TestGuideFormsOfEtcd35", "TestGuideFormsOfEtcd37",
+	lives, "TestPairsOfForms1", "TestPairsOfForms2", "TestPairsOfForms3", "TestFormsOfEtcd35",
+	"TestInstallerFormsOfEtcd37", "TestGuideFormsOfEtcd37",
 	"TestOneLineChanges", "TestOneLineNodes", "TestRecoverWithOnlyAFile", "TestRestartsOfAnExternalEtcd", "TestQuotaOfAStackedEtcd",
 	"TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
 	"TestRecoverAnExternalEtcd", "TestUpgrade", "TestRandomDisasters", "TestPods", "TestStackedToExternalAndBack",
