@@ -220,7 +220,7 @@ func (u *unpacker) decrypt(r io.Reader, layers int) error {
 func (u *unpacker) unpackTar(r io.Reader) error {
 	a := archive{unpacker: u}
 	files := tar.NewReader(r)
-	for count := 1; ; count++ {
+	for {
 		header, err := files.Next()
 		if err == io.EOF {
 			break
@@ -230,8 +230,6 @@ func (u *unpacker) unpackTar(r io.Reader) error {
 		}
 
 		switch {
-		case count > maxFiles:
-			return errTooManyFiles
 		case header.Size > maxUnpacked:
 			return errTooMuch
 		case header.FileInfo().Mode().IsRegular():

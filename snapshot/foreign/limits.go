@@ -12,7 +12,7 @@ const (
 	// maxUnpacked is the maximum number of bytes that one layer of a file may unpack to.
 	maxUnpacked = maxDB + maxSlack
 
-	// maxFiles is the maximum number of entries in an archive.
+	// maxFiles is the maximum number of entries in a zip archive. A tar archive needs no limit, because it has no directory.
 	maxFiles = 20_000
 
 	// maxZipDirectory is the maximum size in bytes of a zip archive's central directory, which is read into memory as a whole.

@@ -37,7 +37,6 @@ func TestLimitsOfArchives(t *testing.T) {
 		text string
 	}{
 		"a huge file in a tar":       {zstded(headerOf(4 << 40)), "more than 64 GiB"},
-		"many files in a tar":        {zstded(tarred(emptyFiles(entryLimit + 1)...)), "more than 20000 entries"},
 		"many files in a zip":        {zipped(emptyFiles(entryLimit + 1)...), "more than 20000 entries"},
 		"a large directory of a zip": {zipped(emptyFiles(5 * entryLimit)...), "more than 20000 entries"},
 	} {
@@ -45,6 +44,15 @@ func TestLimitsOfArchives(t *testing.T) {
 		if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), test.text) || fail.Hint(err) == "" {
 			t.Errorf("%s: got %v, with the hint %q", name, err, fail.Hint(err))
 		}
+	}
+}
+
+func TestATarOfAWholeHostIsUnpacked(t *testing.T) {
+	db := newDB(t)
+
+	got, err := unpack(tarred(append(emptyFiles(entryLimit+1), named{"snapshot.db", db})...), nil)
+	if err != nil || !bytes.Equal(got, db) {
+		t.Errorf("got %d bytes (%v), want the db of %d bytes", len(got), err, len(db))
 	}
 }
 
