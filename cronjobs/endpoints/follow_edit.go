@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,18 +56,10 @@ func (e listEdit) editLines() string {
 	if strings.HasSuffix(e.lines[0], "\r\n") {
 		lineEnd = "\r\n"
 	}
-	comma := ""
-	if e.list.Style&yaml.FlowStyle != 0 {
-		comma = ","
-	}
 
 	lines := slices.Clone(e.lines)
-	lastLine := &lines[last.Line-1]
-	if _, after := e.around(last); !strings.HasPrefix(strings.TrimSpace(after), ",") {
-		*lastLine = strings.TrimSuffix(*lastLine, after) + comma + after
-	}
-	if !strings.HasSuffix(*lastLine, "\n") {
-		*lastLine += lineEnd
+	if !strings.HasSuffix(lines[last.Line-1], "\n") {
+		lines[last.Line-1] += lineEnd
 	}
 
 	for _, item := range items {
@@ -74,12 +67,33 @@ func (e listEdit) editLines() string {
 			lines[item.Line-1] = ""
 		}
 	}
+
+	var added []string
 	for _, url := range e.wanted {
 		if !slices.Contains(valuesOf(e.list), url) {
-			*lastLine += indent + strconv.Quote(url) + comma + lineEnd
+			added = append(added, indent+strconv.Quote(url)+lineEnd)
 		}
 	}
+
+	lines = slices.Insert(lines, last.Line, added...)
+	if e.list.Style&yaml.FlowStyle != 0 {
+		setCommas(lines[items[0].Line-1 : last.Line+len(added)])
+	}
 	return strings.Join(lines, "")
+}
+
+// itemAndComma matches a line of a list in brackets up to the end of its item, and the comma after the item.
+var itemAndComma = regexp.MustCompile(`^(\s*[^#,\s]+)(?:[ \t]*,)?`)
+
+// setCommas puts a comma after the item of each line, except for the last item. JSON allows no comma there.
+func setCommas(lines []string) {
+	comma := ""
+	for i, line := range slices.Backward(lines) {
+		if itemAndComma.MatchString(line) {
+			lines[i] = itemAndComma.ReplaceAllString(line, "${1}"+comma)
+			comma = ","
+		}
+	}
 }
 
 // replaceItems writes all items on one line. It returns "" if there is a comment between the old items.
