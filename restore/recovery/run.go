@@ -218,6 +218,7 @@ func (r *Recovery) runStep(ctx context.Context, v *View, step *Step) (*View, err
 	printed, errs := r.runOnAll(ctx, step, step.Limit(v.source().state.Size))
 
 	var all, fatal error
+	isDone := true
 	for i, h := range step.On {
 		if errs[i] == nil {
 			continue
@@ -225,6 +226,11 @@ func (r *Recovery) runStep(ctx context.Context, v *View, step *Step) (*View, err
 
 		err := fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
 		all = errors.Join(all, err)
+		if step.Kind == Save && i > 0 { // the recovery needs one backup; a host with its own store saves again at its next slot
+			continue
+		}
+
+		isDone = false
 		if !r.tolerateFailure(step.Kind, h, errs[i]) {
 			fatal = errors.Join(fatal, err)
 		}
@@ -235,7 +241,7 @@ func (r *Recovery) runStep(ctx context.Context, v *View, step *Step) (*View, err
 		return nil, errors.Join(r.lostSince(ctx, v), fatal)
 	}
 
-	if all == nil {
+	if isDone {
 		if err := r.markDone(ctx, v, step.Kind, printed); err != nil {
 			return nil, err
 		}

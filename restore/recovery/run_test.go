@@ -250,3 +250,31 @@ func TestANewHostDoesNotJoinTheClusterOfAnInstaller(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAHostWithItsOwnStoreGetsABackupIfItCan(t *testing.T) {
+	m := &model{view: world("empty off, empty off, empty off")}
+	for _, h := range m.view.Hosts[1:] {
+		h.Backup, h.Service = &Backup{ID: "backup of " + h.Name, Cluster: 7}, ServiceRuns
+	}
+
+	var savers []string
+	full := m.view.Hosts[2].Name
+	m.during = func(step *Step, on *Host) error {
+		if step.Kind != Save {
+			return nil
+		}
+
+		savers = append(savers, on.Name)
+		if on.Name == full {
+			return errors.New("no space left on device")
+		}
+		return nil
+	}
+
+	if _, err := m.recover(t.Context()); err != nil {
+		t.Errorf("one full store has ended the recovery: %v", err)
+	}
+	if len(savers) != 3 {
+		t.Errorf("the hosts that saved are %q, want each of the three once", savers)
+	}
+}
