@@ -420,6 +420,10 @@ var troubles = []trouble{
 		o.etcd.Alarms = []membership.Alarm{{MemberID: o.etcd.Members[0].ID, Type: membership.NoSpace}}
 		o.etcd.Members[0].Status.DBSize, o.etcd.Members[0].Status.DBSizeInUse, o.etcd.Members[0].Status.DBSizeQuota = 2<<30, 2<<30, 2<<30
 	}},
+	{"the quota of a member is unknown", func(t *testing.T, o *observation) {
+		o.watch(t, "m1 leader\nm2\nm3")
+		o.etcd.Members[1].Status.DBSizeQuota = 0
+	}},
 	{"nothing removes old revisions", func(_ *testing.T, o *observation) {
 		for i := 0; i < 9; i += 3 {
 			o.components[i].args = append(o.components[i].args, "--etcd-compaction-interval=0")

@@ -92,13 +92,11 @@ func isOnThisHost(server net.Addr) bool {
 
 // configuredQuota returns the quota in bytes that a member's settings give it, or 0 if they are not known.
 func configuredQuota(flags []string) int64 {
-	const unset = 2 << 30 // DefaultQuotaBytes in server/storage/quota.go of etcd
-
 	quota, err := strconv.ParseInt(etcdflags.Setting(flags, etcdflags.Quota, "0"), 10, 64)
 	if err != nil || quota < 0 {
 		return 0
 	}
-	return cmp.Or(quota, unset)
+	return cmp.Or(quota, etcdflags.DefaultQuota)
 }
 
 // StartTime returns when the etcd at an endpoint started, or the zero time if its metrics do not include the start time.

@@ -26,8 +26,8 @@ func IsLoopback(host string) bool {
 // OnLoopback reports whether an endpoint is a loopback URL, which only the local host can reach.
 func OnLoopback(endpoint string) bool { return slices.ContainsFunc(Hosts(endpoint), IsLoopback) }
 
-// Identifying returns those of two lists of URLs that show whether both are of one machine. A clone keeps the host name, so only
-// the URLs with IP addresses count if both lists have some.
+// Identifying returns the URLs of a and b that identify a machine. A clone keeps the host name, so only the URLs with IP
+// addresses count if both lists have some.
 func Identifying(a, b []string) (ofA, ofB []string) {
 	ofA, ofB = withIPAddress(a), withIPAddress(b)
 	if len(ofA) == 0 || len(ofB) == 0 {

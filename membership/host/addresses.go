@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -41,6 +42,20 @@ func IsLocal(endpoint string) bool {
 	own, _ := Addresses()
 	isOwn := func(host string) bool { return hasAddress(own, host) }
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
+}
+
+// lookupTimeout limits the lookup in [LeadsHere].
+const lookupTimeout = 2 * time.Second
+
+// LeadsHere is like [IsLocal], but also resolves a name. The name of a clone's original, or of a load balancer, leads elsewhere.
+func LeadsHere(ctx context.Context, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+
+	return IsLocal(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), func(name string) bool {
+		resolved, _ := LookupHost(ctx, name) // a name that does not resolve leads nowhere
+		return slices.ContainsFunc(resolved, func(address string) bool { return IsLocal("http://" + net.JoinHostPort(address, "0")) })
+	})
 }
 
 // IsOfAnotherHost reports whether etcd neither advertises nor listens at an address of this host, as happens on a clone

@@ -44,11 +44,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	config.Cert = found.Cert
 	config.Key = found.Key
 
-	setup := etcdflags.OfHost("/")
-	isOwn := func(url string) bool {
-		return IsLocal(url) || slices.Contains(etcdflags.Values(setup.Flags, "advertise-client-urls"), url)
-	}
-
+	isOwn := func(url string) bool { return LeadsHere(ctx, url) }
 	own := slices.IndexFunc(found.Endpoints, isOwn)
 	if own < 0 {
 		return
@@ -61,7 +57,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	}
 
 	// The local member is down, so find the other members in its data directory.
-	stored := MembersIn(ctx, log, cmp.Or(setup.DataDir(), datadir.Default), found.Endpoints[own])
+	stored := MembersIn(ctx, log, cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default), found.Endpoints[own])
 	others := slices.DeleteFunc(slices.Concat(found.Endpoints, stored.URLs), isOwn)
 	slices.Sort(others)
 	others = slices.Compact(others)
@@ -145,7 +141,7 @@ func fileOf(setup *etcdflags.Setup, setting string) string {
 }
 
 // clientURL returns the URL at which a client on this host reaches the etcd of a setup. That is an address at which etcd listens,
-// unless the certificate is valid only for a name or address that etcd advertises.
+// unless the certificate is valid only for a name or address that etcd advertises, and that leads to this host.
 func clientURL(setup *etcdflags.Setup) string {
 	listening := etcdflags.Values(setup.Flags, "listen-client-urls")
 	candidates := []string{ownURL(listening)}
@@ -158,12 +154,20 @@ func clientURL(setup *etcdflags.Setup) string {
 	for _, url := range listening {
 		candidates = append(candidates, ownURL([]string{url}))
 	}
-	candidates = append(candidates, etcdflags.Values(setup.Flags, "advertise-client-urls")...)
 
 	isCovered := func(url string) bool {
 		return slices.ContainsFunc(etcdclient.Hosts(url), func(name string) bool { return chain[0].VerifyHostname(name) == nil })
 	}
-	return candidates[max(0, slices.IndexFunc(candidates, isCovered))]
+	if i := slices.IndexFunc(candidates, isCovered); i >= 0 {
+		return candidates[i]
+	}
+
+	for _, url := range etcdflags.Values(setup.Flags, "advertise-client-urls") {
+		if isCovered(url) && LeadsHere(context.Background(), url) {
+			return url
+		}
+	}
+	return candidates[0]
 }
 
 // ownURL converts etcd's listen URLs to one URL that a client on the same host can dial.

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"net"
@@ -70,6 +71,7 @@ func TestEtcdOfAnInstallerIsAskedWhereItListens(t *testing.T) {
 func TestAMemberIsReachedByANameInItsCertificate(t *testing.T) {
 	const loopback, address, name = "https://127.0.0.1:2379", "https://192.0.2.1:2379", "https://m1.example.com:2379"
 	ca := pkitest.New(t)
+	resolveTo(t, "127.0.0.1")
 
 	for want, names := range map[string]x509.Certificate{
 		loopback: {IPAddresses: []net.IP{net.ParseIP("192.0.2.1"), net.ParseIP("127.0.0.1")}},
@@ -82,5 +84,23 @@ func TestAMemberIsReachedByANameInItsCertificate(t *testing.T) {
 		if got, _ := FindEtcd(nil, &etcdflags.Setup{Flags: flags}, ""); got.Endpoints[0] != want {
 			t.Errorf("got %v, want %s", got.Endpoints, want)
 		}
+	}
+}
+
+func resolveTo(t *testing.T, address string) {
+	before := LookupHost
+	LookupHost = func(context.Context, string) ([]string, error) { return []string{address}, nil }
+	t.Cleanup(func() { LookupHost = before })
+}
+
+func TestACloneDoesNotTakeTheOriginalForItsMember(t *testing.T) {
+	resolveTo(t, "203.0.113.1")
+	cert, _ := pkitest.New(t).Issue(t, "server", func(c *x509.Certificate) { c.IPAddresses, c.DNSNames = nil, []string{"m1.example.com"} })
+	flags := []string{
+		"--listen-client-urls=https://0.0.0.0:2379", "--advertise-client-urls=https://m1.example.com:2379", "--cert-file=" + cert,
+	}
+
+	if got, _ := FindEtcd(nil, &etcdflags.Setup{Flags: flags}, ""); got.Endpoints[0] != "https://127.0.0.1:2379" {
+		t.Errorf("got %v", got.Endpoints)
 	}
 }

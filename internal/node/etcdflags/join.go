@@ -71,7 +71,8 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 	for _, name := range s.discoverySettings() {
 		after = after.withDropIn(name, "")
 	}
-	if after := after.withDropIn(initialCluster, cluster).withDropIn(initialClusterState, existing); after != nil {
+	after = after.withDropIn(initialCluster, cluster).withDropIn(initialClusterState, existing)
+	if after != nil {
 		return s.ownDropIn(), after.texts[s.ownDropIn()], nil
 	}
 

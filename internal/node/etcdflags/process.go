@@ -47,11 +47,14 @@ func OfMember(member datadir.Owner) []string {
 		return nil
 	}
 
-	// Only etcd's user can have the db of the host's own setup open for writing.
-	if setup.Owner() != member && !isTrustedUser(userOf(pid), cmp.Or(setup.User(), "etcd")) {
-		return nil
+	isOfSetup := setup.Owner() == member // only etcd's user can have that db open for writing
+	switch {
+	case isOfSetup && setup.IsManaged(): // k3s has etcd inside its own process, whose command line is not etcd's
+		return setup.Flags
+	case isOfSetup || isTrustedUser(userOf(pid), cmp.Or(setup.User(), "etcd")):
+		return OfProcess(pid)
 	}
-	return OfProcess(pid)
+	return nil
 }
 
 // userOf returns the effective user id of a process, or "" if the process has ended.

@@ -21,10 +21,9 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 		return
 	}
 
-	addresses, _ := host.Addresses() // without them, the endpoints stay as they are
 	i := slices.IndexFunc(cluster.Members, func(m *snapshot.Member) bool {
 		url := withScheme(set.Etcd, m.Endpoint)
-		return slices.Contains(endpoints, url) && host.IsAt(ctx, url, addresses)
+		return slices.Contains(endpoints, url) && host.LeadsHere(ctx, url)
 	})
 	if i < 0 {
 		return
