@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -111,4 +112,9 @@ func TestTargetAsPeopleSaveIt(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAHugeTargetIsRefusedUnread(t *testing.T) {
+	_, err := membership.ParseTarget([]byte("members:\n" + strings.Repeat("- a\n", 1<<20)))
+	expect.Contains(t, err, "larger than 2 MiB")
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net"
 	"os"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -37,7 +39,7 @@ type Report struct {
 	IsNode         bool   // kubeadm has set up the host as a Kubernetes node
 	JoinFailed     bool   // the kubeadm join that [JoinNode] started has failed
 
-	OtherPods []OtherPod
+	OtherPods []OtherPod // the static pods that kubeadm has not written
 
 	Etcd   Etcd
 	CAKeys []string // files that may hold the key of etcd's CA
@@ -130,12 +132,19 @@ func localEtcd() Etcd {
 	return e
 }
 
+// inRuntimeStorage matches a path in a named volume, or in a container's own layer, of docker, podman or containerd. A new member
+// must not keep its data there, because the runtime deletes what none of its containers uses.
+var inRuntimeStorage = regexp.MustCompile(`/volumes/.+/_data(/|$)|/[0-9a-f]{64}/(merged|rootfs)/`)
+
 // onHost returns flags without duplicates, and with container paths translated to host paths. translate returns "" for an
 // unknown path.
 func onHost(flags []string, translate func(string) string) (settings []string) {
 	for name, value := range etcdflags.Each(flags) {
 		if strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") {
 			value = cmp.Or(translate(value), value)
+		}
+		if isData := name == "data-dir" || name == "wal-dir"; isData && inRuntimeStorage.MatchString(value) {
+			value = filepath.Join("/var/lib/etcd", strings.TrimSuffix(name, "-dir"))
 		}
 		settings = append(settings, "--"+name+"="+value)
 	}

@@ -44,7 +44,7 @@ type Model struct {
 	Program     string // a path to the running binary on the member's host
 	ProgramSum  string
 	User, Group string // "" for root
-	UID, GID    uint64
+	UID, GID    uint64 // the effective ids of the process
 
 	// Public maps the name of a flag to the certificates or revocation lists in its file, in PEM.
 	Public map[string][]byte
@@ -85,7 +85,7 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 		return m, err
 	}
 
-	m.UID, m.GID = status.UIDs[1], status.GIDs[1] // the effective ids
+	m.UID, m.GID = status.UIDs[1], status.GIDs[1]
 	m.Addresses = addresses
 	m.User = nameOf(ctx, "passwd", m.UID)
 	m.Group = nameOf(ctx, "group", m.GID)

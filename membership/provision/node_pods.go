@@ -26,15 +26,15 @@ func (*Local) findPodsNaming(_ context.Context, addresses []string) (found []Oth
 			return nil, err
 		}
 
-		if hasAddress(string(textfile.Decode(manifest)), addresses) {
+		if mentionsAddress(string(textfile.Decode(manifest)), addresses) {
 			found = append(found, pod)
 		}
 	}
 	return found, nil
 }
 
-// hasAddress reports whether text has one of the addresses as a whole word, which may end with the length of a prefix.
-func hasAddress(text string, addresses []string) bool {
+// mentionsAddress reports whether text has one of the addresses as a whole word, which may end with the length of a prefix.
+func mentionsAddress(text string, addresses []string) bool {
 	for _, words := range addressWords {
 		for _, match := range words.FindAllStringSubmatch(text, -1) {
 			word, prefixLength := match[0], match[1]

@@ -14,7 +14,7 @@ func TestWhichManifestsNameAnAddress(t *testing.T) {
 		"value: 2001:db8::99":                     false,
 		"server: https://my-api.example.com:6443": false,
 	} {
-		if got := hasAddress(text, addresses); got != want {
+		if got := mentionsAddress(text, addresses); got != want {
 			t.Errorf("%s: got %t, want %t", text, got, want)
 		}
 	}

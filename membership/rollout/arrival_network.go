@@ -75,9 +75,6 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 	for _, a := range r.journal.Arrivals {
 		if a.isPending {
 			peers = append(peers, a.PeerURLs)
-			if a.IsNode {
-				peers = append(peers, []string{apiURL(a, r.model.node)})
-			}
 			clients = append(clients, withoutLoopback(etcdflags.Values(a.member.Flags, "advertise-client-urls")))
 		}
 	}

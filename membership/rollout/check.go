@@ -51,7 +51,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
 		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.checkPorts, r.planRewiring,
-		r.checkCertificates, r.checkServiceVersions, r.checkServiceFiles, r.checkRemainingAPI,
+		r.checkCertificates, r.checkServiceVersions, r.checkServiceFiles, r.checkRemainingAPI, r.checkAPIPorts,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err
@@ -231,7 +231,7 @@ func (r *Rollout) checkCAKey() {
 
 // isDeclaredGone reports whether the user has declared the host of a member lost. It returns false if the member still responds.
 func (r *Rollout) isDeclaredGone(d *departure) bool {
-	if r.answers(d) {
+	if r.isResponding(d) {
 		return false
 	}
 	return d.IsGone || slices.ContainsFunc(r.Gone, d.isCalled)

@@ -160,20 +160,20 @@ func (r *Rollout) resolveNewMember(ctx context.Context, d remote.Destination, pe
 }
 
 // nameLikeMembers returns the DNS name for the URLs of a new member, if all members have only names in their URLs. It returns ""
-// otherwise, or if no such name leads to the host. typed is the host as the user has given it.
+// otherwise, or if no such name leads to the host. typed is the host as the user has given it. An IP address is used as it is.
 func (r *Rollout) nameLikeMembers(ctx context.Context, h *machine, typed string) string {
 	var names []string
 	for _, m := range r.seen.Listed() {
 		names = slices.Concat(names, etcdclient.Hosts(m.PeerURLs...), etcdclient.Hosts(withoutLoopback(m.ClientURLs)...))
 	}
 	isAddress := func(name string) bool { return net.ParseIP(name) != nil }
-	if r.WholeNodes || len(names) == 0 || slices.ContainsFunc(names, isAddress) {
+	if r.WholeNodes || len(names) == 0 || slices.ContainsFunc(append(names, typed), isAddress) {
 		return ""
 	}
 
 	_, domain, _ := strings.Cut(names[0], ".")
 	var candidates []string
-	for _, name := range slices.DeleteFunc([]string{typed, h.Name}, isAddress) {
+	for _, name := range []string{typed, h.Name} {
 		label, _, _ := strings.Cut(name, ".")
 		candidates = append(candidates, strings.TrimSuffix(label+"."+domain, "."), name)
 	}

@@ -150,7 +150,9 @@ func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 		return fail.WithHint(fail.Unsafef("the controlPlaneEndpoint %s leads only to %s", node.Endpoint, d.Name),
 			"first put a load balancer in front of the nodes: docs/loadbalancer.md")
 	}
-	return r.checkEndpointPods(ctx, d, append(addresses, name))
+
+	shared := slices.DeleteFunc(addresses, func(address string) bool { return address == d.Address() })
+	return r.checkEndpointPods(ctx, d, append(shared, name))
 }
 
 // drainNodes drains the nodes whose members are about to be removed, and stops their apiservers.

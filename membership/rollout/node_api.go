@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,10 +27,14 @@ const (
 	planAPITimeout = 30 * time.Second
 )
 
+// stopsNode reports whether the change removes a node that still runs.
+func (r *Rollout) stopsNode() bool {
+	return slices.ContainsFunc(r.journal.Departures, func(d *departure) bool { return d.IsNode && d.host != nil })
+}
+
 // checkRemainingAPI refuses to remove a node unless another node serves the API or is being added.
 func (r *Rollout) checkRemainingAPI(ctx context.Context, w *Work) error {
-	isLeavingNode := func(d *departure) bool { return d.IsNode && d.host != nil }
-	if !slices.ContainsFunc(r.journal.Departures, isLeavingNode) {
+	if !r.stopsNode() {
 		return nil
 	}
 
@@ -70,8 +75,10 @@ func (r *Rollout) awaitNodes(ctx context.Context) error {
 func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	r.Progress.Doing(stageAwaitNode.of(a.Name))
 	_, err := provision.AwaitNode.On(ctx, a.host, r.Wait)
-	if err == nil {
-		err = r.checkAPIFromOutside(ctx, a)
+	remedy := "fix the error on " + a.host.String()
+	if err == nil && r.stopsNode() {
+		err = r.connectToAPI(ctx, a, true)
+		remedy = cmp.Or(fail.Hint(err), remedy)
 	}
 	if err == nil {
 		return nil
@@ -91,11 +98,32 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 			removal.Names = append(removal.Names, other.Address())
 		}
 	}
-	return fail.ReplaceHint(err, "fix the error on %s, and repeat the command\nto give it up, run: %s", a.host, advice.Nodes.Line(removal))
+	return fail.ReplaceHint(err, "%s, and repeat the command\nto give it up, run: %s", remedy, advice.Nodes.Line(removal))
 }
 
-// checkAPIFromOutside has another node connect to the apiserver of a new node. A firewall may keep out all but the node itself.
-func (r *Rollout) checkAPIFromOutside(ctx context.Context, a *arrival) error {
+// checkAPIPorts looks for a firewall in front of the apiserver of each new node. A load balancer may still get through, so this is
+// only a warning unless a node leaves.
+func (r *Rollout) checkAPIPorts(ctx context.Context, w *Work) error {
+	for _, a := range r.journal.Arrivals {
+		if !a.IsNode || !a.isPending {
+			continue
+		}
+
+		err := r.connectToAPI(ctx, a, false)
+		switch {
+		case err == nil:
+		case r.stopsNode():
+			return err
+		default:
+			w.warn(fmt.Sprintf("%v. Clients of the API need that port", err))
+		}
+	}
+	return nil
+}
+
+// connectToAPI has another node connect to the apiserver's port on a new node. A firewall may keep out all but the node itself.
+// Until the apiserver listens, a refused connection counts as success.
+func (r *Rollout) connectToAPI(ctx context.Context, a *arrival, listens bool) error {
 	node, err := r.describeNode(ctx)
 	if err != nil {
 		return err
@@ -106,13 +134,13 @@ func (r *Rollout) checkAPIFromOutside(ctx context.Context, a *arrival) error {
 		return nil
 	}
 
-	_, err = provision.Connect.On(ctx, r.hosts[i], provision.Ports{Open: [][]string{{apiURL(a, node)}}})
+	urls := [][]string{{"https://" + net.JoinHostPort(a.Address(), strconv.Itoa(node.Port))}}
+	ports := provision.Ports{New: urls}
+	if listens {
+		ports = provision.Ports{Open: urls}
+	}
+	_, err = provision.Connect.On(ctx, r.hosts[i], ports)
 	return err
-}
-
-// apiURL returns the URL at which the apiserver of a new node listens.
-func apiURL(a *arrival, node *provision.Node) string {
-	return "https://" + net.JoinHostPort(a.Address(), strconv.Itoa(node.Port))
 }
 
 // remainingNodes returns the hosts that have a member and an apiserver after the change.

@@ -102,6 +102,14 @@ func TestNodeStaysWhileAFirewallHidesItsSuccessor(t *testing.T) {
 	expect.Contains(t, s.state(), "m1 "+bare)
 }
 
+func TestAFirewallForTheAPIDoesNotKeepANodeFromBeingAdded(t *testing.T) {
+	s := newSite(t, "m1 leader").stacked()
+	s.host("m2").rejectsAPIPort = true
+
+	s.must("add m2 --control-plane")
+	expect.Contains(t, s.state(), "m2 "+withMember+" node=true")
+}
+
 func TestTheLastPodWithTheAddressOfTheAPIStays(t *testing.T) {
 	s := newSite(t, "m1 leader").stacked()
 	kubeVIP := []provision.OtherPod{{Name: "kube-vip", Path: "/etc/kubernetes/manifests/kube-vip.yaml"}}

@@ -58,7 +58,7 @@ func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
 		switch h := d.host; {
 		case h == nil, d.isUndone(), h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
 		case !r.ownsHostEtcd(d) && h.Etcd.File != "": // the host has been reinstalled
-		case !r.ownsHostEtcd(d) && h.HasService && !r.answers(d):
+		case !r.ownsHostEtcd(d) && h.HasService && !r.isResponding(d):
 			r.leaveToUser("%s still has the etcdha service and its secrets; if they are of this cluster, %s", h, advice.CleanUp)
 		case h.Clusters > 1:
 			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)
@@ -71,8 +71,8 @@ func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
 	return all
 }
 
-// answers reports whether a leaving member still answers. Its host is then in use for this cluster, even without a unit for etcd.
-func (r *Rollout) answers(d *departure) bool {
+// isResponding reports whether a leaving member still responds. Its host is then in use for this cluster, even without a unit for etcd.
+func (r *Rollout) isResponding(d *departure) bool {
 	m := r.seen.Member(d.ID)
 	return m != nil && m.Status != nil
 }

@@ -8,12 +8,18 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
 // checkServiceFiles returns an error if a new host lacks a path that the service's backups include. Its service would otherwise
-// fail only after the member is promoted.
-func (r *Rollout) checkServiceFiles(ctx context.Context, _ *Work) error {
+// fail only after the member is promoted. While a member is down, the new voter matters more, and the plan gets a warning instead.
+func (r *Rollout) checkServiceFiles(ctx context.Context, w *Work) error {
+	isDegraded := slices.ContainsFunc(r.seen.Members, func(m membership.Member) bool { return m.Status == nil })
+
 	for _, a := range r.serviceArrivals() {
 		if !a.isPending {
 			continue
@@ -31,10 +37,15 @@ func (r *Rollout) checkServiceFiles(ctx context.Context, _ *Work) error {
 		if err != nil {
 			return err
 		}
-		if len(missing) > 0 {
-			return fail.WithHint(fail.Usagef("the backups include %s, which %s lacks", strings.Join(missing, ", "), a.host),
-				"copy that to the new host, or remove it from the setting files in the service's configuration on %s", r.local)
+		if len(missing) == 0 {
+			continue
 		}
+
+		err = fail.Usagef("%s lacks %s, which the backups include", a.host, strings.Join(missing, ", "))
+		if !isDegraded {
+			return fail.WithHint(err, "copy that to the new host, or remove it from the setting files in the service's configuration on %s", r.local)
+		}
+		w.warn(err.Error() + ". Its service cannot be set up until you copy that")
 	}
 	return nil
 }
@@ -42,7 +53,10 @@ func (r *Rollout) checkServiceFiles(ctx context.Context, _ *Work) error {
 // createdOn returns the files and directories that the change creates on a new member's host.
 func (r *Rollout) createdOn(a *arrival) []string {
 	if a.IsNode {
-		all := []string{"/etc/kubernetes", "/var/lib/kubelet"}
+		all := append(kubeadm.Kubeconfigs(), host.CertificatesDir(), "/var/lib/kubelet")
+		for _, name := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+			all = append(all, staticpod.InPlace(name))
+		}
 		for _, f := range r.model.node.Files {
 			all = append(all, f.Path)
 		}

@@ -52,9 +52,17 @@ func TestAMissingPathOfTheBackupsIsNamedBeforeTheChange(t *testing.T) {
 	before := s.state()
 
 	_, err := s.do("add m4")
-	expect.Contains(t, err, "the backups include /etc/app/key.pem, which m4 lacks")
+	expect.Contains(t, err, "m4 lacks /etc/app/key.pem, which")
 	s.isAt(before)
 
 	s.host("m4").missingPaths = []string{"/pki"}
 	s.must("add m4")
+}
+
+func TestAMissingPathDoesNotKeepADeadMemberFromBeingReplaced(t *testing.T) {
+	s := newSite(t, oneDead)
+	s.host("m1").keptPaths = []string{"/etc/app/key.pem"}
+	s.host("m4").missingPaths = s.host("m1").keptPaths
+
+	expect.Contains(t, s.must("replace m3 m4 --gone=m3").work.Warnings, "m4 lacks /etc/app/key.pem")
 }

@@ -169,7 +169,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 		return err
 	}
 
-	o.store.NeedsDirectory = o.store.IsImplied()
+	o.store.CreatesNothing = o.store.IsImplied()
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
 		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)

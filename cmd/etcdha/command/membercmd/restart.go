@@ -151,7 +151,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 		return err
 	}
 	if o.etcd != "" && !o.backup.isOn() {
-		work.Warnings = append(work.Warnings, "no backup will be taken, and an upgrade cannot be undone: pass --store URL")
+		work.Warnings = append(work.Warnings, o.noBackupWarning())
 	}
 	if o.dryRun {
 		return o.printPlan(c, restarts, work)
@@ -173,6 +173,14 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	}
 
 	return o.printResult(c, work, done)
+}
+
+func (o *restartOptions) noBackupWarning() string {
+	const warning = "no backup will be taken, and an upgrade cannot be undone"
+	if o.backup.noBackup {
+		return warning
+	}
+	return warning + ": pass --store URL"
 }
 
 const alreadyRuns = "Nothing to do: the members already run with this change.\n"

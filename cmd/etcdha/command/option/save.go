@@ -84,7 +84,7 @@ func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string,
 	var opening fail.Group
 	for i, url := range urls {
 		opening.Go(func() {
-			stores[i], errs[i] = o.Open(ctx, c, url, !o.NeedsDirectory)
+			stores[i], errs[i] = o.Open(ctx, c, url, !o.CreatesNothing)
 			if isAlone := len(urls) == 1 && !hasFile; errs[i] != nil || isAlone {
 				return
 			}

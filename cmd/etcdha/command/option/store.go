@@ -44,8 +44,8 @@ type Store struct {
 	// Deletes is set by a command that deletes backups which the user has not named one by one.
 	Deletes bool
 
-	// NeedsDirectory keeps a save from creating a missing directory, whose disk may not be mounted.
-	NeedsDirectory bool
+	// CreatesNothing keeps a save from creating a missing directory, whose disk may not be mounted.
+	CreatesNothing bool
 
 	WritesIfTyped bool // set by a command that writes only to stores on its command line
 
