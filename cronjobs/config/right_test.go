@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -265,6 +266,14 @@ func TestMissingFile(t *testing.T) {
 	}
 	_, err = config.Read(t.TempDir(), world)
 	checkErrors(t, err)
+}
+
+func TestAHugeFileIsRefusedUnread(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "config.yaml")
+	expect.NoError(t, os.WriteFile(name, []byte("clusters:\n"+strings.Repeat("- a\n", 1<<20)), 0o600))
+
+	_, err := config.Read(name, world)
+	expect.Contains(t, err, "larger than 2 MiB")
 }
 
 // Without options, variables and files are read from the process and its file system.

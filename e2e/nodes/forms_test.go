@@ -67,14 +67,17 @@ func (f *form) live() {
 	}
 }
 
-// expectNoDanger runs status. It may warn, as of a daemon that has just started, or of two voters.
+// expectNoDanger runs status on each member's host. It may warn, as of a daemon that has just started, or of two voters.
 func (f *form) expectNoDanger() {
 	f.t.Helper()
-	r := f.members[0].run("etcdha status")
-	f.logf("%s", r.stdout)
+	for _, n := range f.members {
+		r := n.run("etcdha status")
+		f.logf("%s", r.stdout)
 
-	if r.code != 0 && r.code != 13 || strings.Contains(r.stdout, "  danger ") {
-		f.t.Errorf("status has the exit code %d:\n%s%s", r.code, r.stdout, r.stderr)
+		hasVerdict := r.code == 0 || r.code == 13
+		if !hasVerdict || strings.Contains(r.stdout, "  danger ") || strings.Contains(r.stdout, "no backup") {
+			f.t.Errorf("status on %s has the exit code %d:\n%s%s", n.name, r.code, r.stdout, r.stderr)
+		}
 	}
 }
 
@@ -213,7 +216,9 @@ func (n *node) effectiveSettings() (settings map[string]any) {
 	own := regexp.MustCompile(fmt.Sprintf(`\b(%s|%s|%s)\b|\.%[4]s:|::%[4]s\]`, n.name, n.memberName(), n.address, lastNumber(n)))
 	record := own.ReplaceAllString(n.must("start-record"), "HOST")
 	check(n.t, json.Unmarshal([]byte(record), &settings))
-	for _, key := range strings.Fields("ts initial-cluster initial-cluster-state initial-cluster-token member-initialized discovery-srv") {
+
+	const ofFirstStart = "initial-cluster initial-cluster-state initial-cluster-token member-initialized discovery-srv"
+	for _, key := range strings.Fields("ts max-cpu-set " + ofFirstStart) {
 		delete(settings, key)
 	}
 	return settings

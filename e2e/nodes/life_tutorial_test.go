@@ -38,10 +38,16 @@ func (l *life) followTutorial() {
 	l.outside.must("grep 'this is a test notification from etcdha' events")
 	l.takeKeyAway()
 	find(l.t, "etcdha member guard", at.types(start))
+	find(l.t, "etcdha member guard", at.eventually(status))
 	for _, n := range l.members {
 		n.types(guard)
 	}
-	manual.Shows(l.t, tutorial, "etcdha status", at.eventually(status))
+
+	guarded := at.eventually(status)
+	manual.Shows(l.t, tutorial, "etcdha status", guarded)
+	if strings.Contains(guarded, "member guard") {
+		l.t.Errorf("status still advises the guard:\n%s", guarded)
+	}
 	at.types(lose)
 	deletion := at.eventually(strings.TrimSpace(search) + " | grep ' deleted'")
 	manual.Shows(l.t, tutorial, "etcdha snapshot log", deletion)
