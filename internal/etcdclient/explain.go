@@ -56,6 +56,15 @@ const (
 // text of a dialer's error.
 var dialFailure = regexp.MustCompile(`dial tcp \S+: (?:\w+: )?([^";\n]+)`)
 
+// refusedOnLoopback matches the error of a TCP dial that a loopback address has refused, and captures that address.
+var refusedOnLoopback = regexp.MustCompile(`dial tcp (127\.[\d.]+):\d+: connect: connection refused`)
+
+// LoopbackNameHint returns the advice for a member's name that resolves to a loopback address at which etcd does not listen.
+// Debian's /etc/hosts gives a host's own name the address 127.0.1.1.
+func LoopbackNameHint(name string) string {
+	return "in /etc/hosts, give " + name + " the address at which etcd listens, instead of a loopback address"
+}
+
 // explanations map substrings of transport errors to a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
@@ -118,6 +127,11 @@ func Explain(endpoint string, err error) error {
 	}
 	if strings.Contains(text, "expired certificate") {
 		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().ForMembersAt(endpoint).RenewExpired())
+	}
+
+	if match := refusedOnLoopback.FindStringSubmatch(text); match != nil && len(Hosts(endpoint)) > 0 && !OnLoopback(endpoint) {
+		return fail.WithHint(&endpointError{endpoint, "connection refused at " + match[1], err},
+			"if etcd is down, start it. If it runs: %s", LoopbackNameHint(Hosts(endpoint)[0]))
 	}
 
 	for _, e := range explanations {

@@ -3,6 +3,7 @@ package etcdclient_test
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -200,4 +201,15 @@ func reasonOf(err error, endpoint string) string {
 		return "no endpoint in: " + err.Error()
 	}
 	return reason
+}
+
+func TestARefusalNamesTheLoopbackAddressOfAName(t *testing.T) {
+	err := etcdclient.Explain("https://m1.example.com:2379", errors.New("dial tcp 127.0.1.1:2379: connect: connection refused"))
+
+	if !strings.Contains(err.Error(), "127.0.1.1") || !strings.Contains(fail.Hint(err), "/etc/hosts") {
+		t.Errorf("got %v, with the hint %q", err, fail.Hint(err))
+	}
+	if !etcdclient.Down(err) {
+		t.Errorf("%v does not count as down", err)
+	}
 }

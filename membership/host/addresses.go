@@ -44,18 +44,50 @@ func IsLocal(endpoint string) bool {
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
 }
 
-// lookupTimeout limits the lookup in [LeadsHere].
-const lookupTimeout = 2 * time.Second
-
 // LeadsHere is like [IsLocal], but also resolves a name. The name of a clone's original, or of a load balancer, leads elsewhere.
 func LeadsHere(ctx context.Context, endpoint string) bool {
+	isLocal := func(address string) bool { return IsLocal("http://" + net.JoinHostPort(address, "0")) }
+	return IsLocal(endpoint) || slices.ContainsFunc(resolve(ctx, endpoint), isLocal)
+}
+
+// IsLoopbackName reports whether an endpoint has a name other than localhost that resolves only to loopback addresses. Debian's
+// /etc/hosts gives a host's own name the address 127.0.1.1.
+func IsLoopbackName(ctx context.Context, endpoint string) bool {
+	if etcdclient.OnLoopback(endpoint) {
+		return false
+	}
+
+	addresses := resolve(ctx, endpoint)
+	return len(addresses) > 0 && !slices.ContainsFunc(addresses, func(address string) bool { return !etcdclient.IsLoopback(address) })
+}
+
+// CheckOwnName returns an error if endpoint, the URL of this host's member, has a name that resolves to a loopback address at which
+// the member does not listen. flags are the member's settings.
+func CheckOwnName(ctx context.Context, endpoint string, flags []string) error {
+	if !IsLoopbackName(ctx, endpoint) {
+		return nil
+	}
+
+	name, addresses := etcdclient.Hosts(endpoint)[0], resolve(ctx, endpoint)
+	for _, listening := range etcdclient.Hosts(etcdflags.Values(flags, "listen-client-urls")...) {
+		if net.ParseIP(listening).IsUnspecified() || slices.Contains(addresses, listening) {
+			return nil
+		}
+	}
+	return fail.WithHint(fmt.Errorf("%s resolves to %s on its own host, where etcd does not listen", name, addresses[0]),
+		"%s", etcdclient.LoopbackNameHint(name))
+}
+
+// resolve returns the addresses of an endpoint's host, or nil if the lookup fails.
+func resolve(ctx context.Context, endpoint string) (addresses []string) {
+	const lookupTimeout = 2 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 
-	return IsLocal(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), func(name string) bool {
-		resolved, _ := LookupHost(ctx, name) // a name that does not resolve leads nowhere
-		return slices.ContainsFunc(resolved, func(address string) bool { return IsLocal("http://" + net.JoinHostPort(address, "0")) })
-	})
+	for _, name := range etcdclient.Hosts(endpoint) {
+		addresses, _ = LookupHost(ctx, name) // a name that does not resolve leads nowhere
+	}
+	return addresses
 }
 
 // IsOfAnotherHost reports whether etcd neither advertises nor listens at an address of this host, as happens on a clone

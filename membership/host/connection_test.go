@@ -104,3 +104,23 @@ func TestACloneDoesNotTakeTheOriginalForItsMember(t *testing.T) {
 		t.Errorf("got %v", got.Endpoints)
 	}
 }
+
+func TestANameOnLoopbackNeedsAnEtcdThatListensThere(t *testing.T) {
+	for _, test := range []struct {
+		resolved, listening string
+		isRefused           bool
+	}{
+		{"127.0.1.1", "192.0.2.1", true},
+		{"127.0.1.1", "127.0.0.1", true},
+		{"127.0.1.1", "0.0.0.0", false},
+		{"127.0.0.1", "127.0.0.1", false},
+		{"192.0.2.1", "192.0.2.1", false},
+	} {
+		resolveTo(t, test.resolved)
+
+		err := CheckOwnName(t.Context(), "https://m1.example.com:2379", []string{"--listen-client-urls=https://" + test.listening + ":2379"})
+		if (err != nil) != test.isRefused {
+			t.Errorf("%+v: got %v", test, err)
+		}
+	}
+}

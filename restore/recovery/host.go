@@ -122,7 +122,7 @@ type Etcd struct {
 	Data    *Data    `json:"data,omitempty"`
 	OldData []string `json:"oldData,omitempty"` // directories that were set aside
 
-	ClientErr  *remote.Failure `json:"clientErr,omitempty"`  // etcd rejects the client, so Serving is unknown
+	ClientErr  *remote.Failure `json:"clientErr,omitempty"`  // etcdha cannot connect, so Serving is unknown
 	PathErr    *remote.Failure `json:"pathErr,omitempty"`    // etcd's directories cannot be found, so Data is unknown
 	AddressErr *remote.Failure `json:"addressErr,omitempty"` // etcd is set to listen on an address that the host no longer has
 	DiskErr    *remote.Failure `json:"diskErr,omitempty"`    // a disk that etcd needs is full or read-only

@@ -101,7 +101,7 @@ func (h *Host) describeEtcd() string {
 	switch e := h.Etcd; {
 	case e.Serving != nil:
 		return "serves, " + e.Serving.describe()
-	case e.ClientErr != nil:
+	case e.ClientErr != nil && e.Runs:
 		return "running, but etcdha cannot connect"
 	case e.PathErr != nil:
 		return "directory not found"

@@ -51,6 +51,11 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 		return e
 	}
 
+	// A member that etcdha cannot reach would look as if it never started.
+	if len(client) > 0 && e.Serving == nil {
+		e.ClientErr = cmp.Or(e.ClientErr, remote.NewFailure(host.CheckOwnName(ctx, client[0].Endpoints[0], setup.Flags)))
+	}
+
 	e.DiskErr = remote.NewFailure(host.CheckWritable(setup, e.DataDir, e.User))
 	if e.WALDir != "" {
 		e.OldData, _ = filepath.Glob(filepath.Clean(e.WALDir) + ".[0-9a-f]*.*")
@@ -104,6 +109,11 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 // exits if the data is damaged.
 func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bool {
 	if len(e.PeerURLs) == 0 || e.ClientErr != nil || len(invalidCertificates(setup, e)) > 0 {
+		return false
+	}
+
+	// etcd may not listen on loopback. If it does, it closes a connection whose source is not an address of the certificate's name.
+	if host.IsLoopbackName(ctx, e.PeerURLs[0]) {
 		return false
 	}
 
