@@ -71,8 +71,7 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	}
 
 	backup, storeErr := f.readBackup(ctx)
-	addresses, _ := host.Addresses() // without them, only the data directory shows this host's member
-	peers := peersOfThisHost(ctx, backup.URLs, local.OwnURLs, etcd.Endpoints, addresses)
+	peers := peersOfThisHost(ctx, backup.URLs, local.OwnURLs, etcd.Endpoints, ownAddresses(backup.URLs))
 	if peers == nil && len(backup.URLs) > 0 {
 		storeErr = errNotListed
 	}

@@ -102,6 +102,15 @@ func sourceAddress(urls []string) (address string) {
 	return address
 }
 
+// ownAddresses returns the addresses of this host. Listing them needs netlink, which the systemd sandbox of the etcdha service
+// forbids. There, it returns the source address of the route to the members at urls.
+func ownAddresses(urls []string) []string {
+	if addresses, err := host.Addresses(); err == nil {
+		return addresses
+	}
+	return []string{sourceAddress(urls)}
+}
+
 // knownMembers returns the members that this process has seen, or else the saved members.
 //
 // If another user owns the file with the saved members, the file is used only if every server must show a certificate
@@ -112,13 +121,7 @@ func (f *Finder) knownMembers(etcd etcdclient.Config) record {
 	}
 
 	r, ownedByUser := readRecord(f.path())
-	addresses, err := host.Addresses()
-	// Listing the host's addresses needs netlink, which the systemd sandbox of the etcdha service forbids. Use the source
-	// address of the route to the members instead.
-	if err != nil {
-		addresses = []string{sourceAddress(r.URLs)}
-	}
-	if r.ClusterID == 0 || !slices.Contains(addresses, r.SeenFrom) {
+	if r.ClusterID == 0 || !slices.Contains(ownAddresses(r.URLs), r.SeenFrom) {
 		return record{}
 	}
 

@@ -46,8 +46,26 @@ func IsLocal(endpoint string) bool {
 
 // LeadsHere is like [IsLocal], but also resolves a name. The name of a clone's original, or of a load balancer, leads elsewhere.
 func LeadsHere(ctx context.Context, endpoint string) bool {
-	isLocal := func(address string) bool { return IsLocal("http://" + net.JoinHostPort(address, "0")) }
-	return IsLocal(endpoint) || slices.ContainsFunc(resolve(ctx, endpoint), isLocal)
+	return IsLocal(endpoint) || slices.ContainsFunc(resolve(ctx, endpoint), isOwnAddress)
+}
+
+// isOwnAddress reports whether an IP address is this host's. The route to such an address has it as its source. Unlike [Addresses],
+// this needs no netlink, which the sandbox of the etcdha service forbids.
+func isOwnAddress(address string) bool {
+	source, err := sourceAddress(net.JoinHostPort(address, "9")) // any port will do
+	return etcdclient.IsLoopback(address) || err == nil && net.ParseIP(source).Equal(net.ParseIP(address))
+}
+
+// sourceAddress returns the address from which this host would connect to HOST:PORT.
+func sourceAddress(hostPort string) (string, error) {
+	route, err := net.Dial("udp", hostPort) // dialing UDP sends no packet
+	if err != nil {
+		return "", err
+	}
+	defer route.Close()
+
+	address, _, err := net.SplitHostPort(route.LocalAddr().String())
+	return address, err
 }
 
 // IsLoopbackName reports whether an endpoint has a name other than localhost that resolves only to loopback addresses. Debian's
@@ -134,12 +152,9 @@ func PeerURLLike(other string) ([]string, error) {
 		return nil, err
 	}
 
-	route, err := net.Dial("udp", u.Host) // dialing UDP sends no packet
+	address, err := sourceAddress(u.Host)
 	if err != nil {
 		return nil, fail.WithHint(fmt.Errorf("cannot determine this host's address: %w", err), "give --peer-urls")
 	}
-	defer route.Close()
-
-	address, _, err := net.SplitHostPort(route.LocalAddr().String())
-	return []string{u.Scheme + "://" + net.JoinHostPort(address, u.Port())}, err
+	return []string{u.Scheme + "://" + net.JoinHostPort(address, u.Port())}, nil
 }
