@@ -52,8 +52,8 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	}
 
 	// A member that etcdha cannot reach would look as if it never started.
-	if len(client) > 0 && e.Serving == nil {
-		e.ClientErr = cmp.Or(e.ClientErr, remote.NewFailure(host.CheckOwnName(ctx, client[0].Endpoints[0], setup.Flags)))
+	if len(client) > 0 && e.Serving == nil && e.ClientErr == nil {
+		e.ClientErr = remote.NewFailure(host.CheckOwnName(ctx, client[0].Endpoints[0], setup.Flags))
 	}
 
 	e.DiskErr = remote.NewFailure(host.CheckWritable(setup, e.DataDir, e.User))
