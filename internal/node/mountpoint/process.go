@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-
-	"github.com/moby/sys/mountinfo"
 )
 
 // Outside returns the path at which this process finds a file of another process, which may run in a container. name is the
@@ -25,18 +23,6 @@ func Outside(pid int, name string) string {
 		}
 	}
 	return ""
-}
-
-// readTableOf returns the mount table of a process, given its directory in /proc. The table is empty after an error.
-func readTableOf(process string) table {
-	f, err := os.Open(filepath.Join(process, "mountinfo"))
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-
-	mounts, _ := mountinfo.GetMountsFromReader(f, nil)
-	return mounts
 }
 
 // pathsOf returns the paths at which the mounts in t show the file that has the given name in the other table.
