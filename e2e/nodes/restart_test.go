@@ -104,7 +104,8 @@ func TestRestartsOfAnExternalEtcd(t *testing.T) {
 	run("3.5")
 
 	cp1.prints(restartAll+" --etcd 3.7/etcd", 11, "one minor version")
-	plan = cp1.prints(restartAll+" --etcd 3.6/etcd --dry-run", 0, "POINT OF NO RETURN", "no backup will be taken")
+	cp1.prints(restartAll+" --etcd 3.6/etcd --dry-run --no-backup", 0, "no backup will be taken")
+	plan = cp1.prints(restartAll+" --etcd 3.6/etcd --dry-run", 0, "POINT OF NO RETURN")
 	if strings.Contains(plan, "was not made") {
 		t.Error("a check of the audit is missing")
 	}
