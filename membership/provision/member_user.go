@@ -42,8 +42,8 @@ func (m Member) missingAccounts(ctx context.Context) (user, group string) {
 
 // createUser creates the missing user and group of etcd.
 //
-// They get the ids that they have on the existing member's host, if those are free. Another id could be the one that the etcdha
-// service has on the other hosts, and needs here too for a shared store.
+// It reuses the UID and GID of the existing member if they are free. An automatically assigned UID might collide with the UID of
+// the etcdha service, which must be the same on all hosts that share a directory store.
 func (m Member) createUser(ctx context.Context) error {
 	user, group := m.missingAccounts(ctx)
 	if group != "" {
