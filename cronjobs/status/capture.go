@@ -198,7 +198,7 @@ func (j *judgement) checkCaptures() {
 		case !v.Behind || j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
 		case v.Refused || v.Complete.IsZero():
 			if j.isStandbyOfDirectory(v.Store) {
-				hint += "\nif each host has its own directory, only the active daemon's has the changes: run etcdha status on " + j.Active
+				hint += "\nif each host has its own directory, changes are stored only on the active host: run etcdha status on " + j.Active
 			}
 			j.addWithError(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)

@@ -32,9 +32,7 @@ func Clients(ctx context.Context) (all []*Program) {
 
 // OtherPods returns the static pods of this host that are not a part of kubeadm's control plane.
 func OtherPods() []*staticpod.Pod {
-	return slices.DeleteFunc(otherManifests(""), func(pod *staticpod.Pod) bool {
-		return slices.Contains([]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}, pod.Name)
-	})
+	return slices.DeleteFunc(otherManifests(""), func(pod *staticpod.Pod) bool { return slices.Contains(kubeadm.Pods(), pod.Name) })
 }
 
 // renewedFiles returns the files that kubeadm certs renew writes, and the kubeconfig of kubelet.

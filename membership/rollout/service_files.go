@@ -54,7 +54,7 @@ func (r *Rollout) checkServiceFiles(ctx context.Context, w *Work) error {
 func (r *Rollout) createdOn(a *arrival) []string {
 	if a.IsNode {
 		all := append(kubeadm.Kubeconfigs(), host.CertificatesDir(), "/var/lib/kubelet")
-		for _, name := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+		for _, name := range kubeadm.Pods() {
 			all = append(all, staticpod.InPlace(name))
 		}
 		for _, f := range r.model.node.Files {

@@ -89,3 +89,8 @@ func Endpoint(configuration, port string) (string, error) {
 	}
 	return net.JoinHostPort(strings.Trim(address, "[]"), port), nil
 }
+
+// Pods returns the names of the static pods that kubeadm writes on a control-plane node.
+func Pods() []string {
+	return []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+}
