@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -214,6 +215,24 @@ func TestKilledSettingIsGivenUpByItsOldValue(t *testing.T) {
 		restarts[name].killedAfterEachCall(t, func(s *site, start, _ string) {
 			s.must("restart --set=quota-backend-bytes=")
 			s.isAt(start)
+		})
+	}
+}
+
+// The host completes the restart after the command was killed, and its etcd needs a while to serve again.
+func TestCommandAfterAKillWaitsForTheStartingMember(t *testing.T) {
+	for _, line := range []string{setQuota, "restart --set=quota-backend-bytes=", "restart"} {
+		restarts["set"].killedAfterEachCall(t, func(s *site, _, _ string) {
+			for _, h := range s.hosts {
+				if h.note != nil && h.note.isOpen {
+					s.Stop(h.name)
+					s.After(membership.LockWait+20*time.Second, func() { s.Start(h.name) })
+				}
+			}
+
+			_, err := s.do(line)
+
+			expect.NoError(t, err)
 		})
 	}
 }

@@ -14,12 +14,14 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // A Request specifies which members restart, and what changes. At most one of Settings, Renews, Binary and Image may be set.
@@ -75,7 +77,7 @@ func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	w := &Work{Lines: []Line{}}
 	for _, check := range []func(context.Context, *Work) error{
 		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTasks,
-		r.checkSafety, r.checkUpgrade, r.describe, r.planSettings,
+		r.awaitInterrupted, r.checkSafety, r.checkUpgrade, r.describe, r.planSettings,
 	} {
 		err := check(ctx, w)
 		if f, is := errors.AsType[*remote.Failure](err); is && f.IsUsage() { // a host has rejected the user's input
@@ -298,6 +300,38 @@ func (r *Restarts) due() []*hostTask {
 func (t *hostTask) resumes() bool {
 	needsNoStop := t.IsApplied || !t.HasProcess
 	return t.IsOpen && t.member.ID != 0 && needsNoStop
+}
+
+// wasInterrupted reports whether an earlier command was interrupted while it restarted the member, with whichever change.
+func (t *hostTask) wasInterrupted() bool {
+	isOpen := func(w unfinished.Work) bool { return w.Code == finding.RestartUnfinished && w.StopsEtcd }
+	return t.member.ID != 0 && slices.ContainsFunc(t.host.Unfinished, isOpen)
+}
+
+// awaitInterrupted waits until the restart that an interrupted command has begun is over, or can be resumed. systemd and
+// kubelet complete such a restart on their own, so the member may still be stopping or starting.
+func (r *Restarts) awaitInterrupted(ctx context.Context, _ *Work) error {
+	for _, t := range r.tasks {
+		if !t.wasInterrupted() || t.resumes() {
+			continue
+		}
+
+		// Ignore a timeout, because checkSafety then refuses the restart and says why.
+		_ = r.await(ctx, "the interrupted restart of "+t.member.Label()+" is not over yet", func() error {
+			if err := t.plan(ctx); err != nil || t.resumes() {
+				return err
+			}
+			if err := r.observe(ctx); err != nil {
+				return err
+			}
+
+			if m, _ := r.seen.State().Member(t.member.ID); !m.Able() {
+				return errors.New("it is not healthy")
+			}
+			return nil
+		})
+	}
+	return ctx.Err()
 }
 
 // checkSafety checks, before the first restart, that each planned restart will be safe. It skips the checks if this
