@@ -29,6 +29,25 @@ func (d *Daemon) Fleet() status.Fleet {
 	return f
 }
 
+// BackupReport returns what this instance publishes about the backups of the named cluster; see [status.Cluster.BackupReport].
+func (d *Daemon) BackupReport(name string) (report status.BackupReport) {
+	now := d.o.Now()
+
+	d.mu.Lock()
+	clusters := slices.Clone(d.clusters)
+	d.mu.Unlock()
+
+	for _, c := range clusters {
+		if c.config.Name == name {
+			c.contain("status", func() {
+				s := c.status(now)
+				report = s.BackupReport(now)
+			})
+		}
+	}
+	return report
+}
+
 // status returns the last known state of the cluster.
 func (c *cluster) status(now time.Time) status.Cluster {
 	active := c.active()

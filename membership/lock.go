@@ -53,7 +53,18 @@ type lockValue struct {
 	Host      string `json:"host,omitempty"`
 	Keys      string `json:"keys,omitempty"`
 	Rejection string `json:"rejection,omitempty"`
+	Backup    string `json:"backup,omitempty"`
+	Level     int    `json:"level,omitempty"`
 	Intent    intent `json:"intent,omitzero"`
+}
+
+// updated returns the value with the fields that can change while the lock is held.
+func (v lockValue) updated(o LockOptions) lockValue {
+	v.Keys = o.Keys
+	v.Rejection = o.Rejection
+	v.Backup = o.Backup
+	v.Level = o.Level
+	return v
 }
 
 // LockOptions describe a lock and its holder.
@@ -86,8 +97,13 @@ type LockOptions struct {
 	// Rejection is why the holder has rejected its newest configuration, or "". It is published in the lock's value.
 	Rejection string
 
+	// Backup is the ID of the newest backup on the holder's host, or "". Level is the severity of the worst problem of the
+	// holder's backups, or 0 if there is none. Both are published in the lock's value.
+	Backup string
+	Level  int
+
 	// Current returns the options as they are now. If it is not nil, the lock calls it after each renewal, and publishes
-	// changes of Keys and Rejection.
+	// changes of Keys, Rejection, Backup and Level.
 	Current func() LockOptions
 
 	// PlannedUntil applies to the lock at [RunningKey]. Until this time, disruptions that the lock's holder causes are
@@ -134,9 +150,7 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 		timeout:   lockRequest,
 		endpoints: etcdclient.NewEndpoints(o.Endpoints),
 		current:   o.Current,
-		value: lockValue{
-			Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys, Rejection: o.Rejection,
-		},
+		value:     lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host}.updated(o),
 	}
 	l.value.Intent.Until = o.PlannedUntil
 

@@ -38,10 +38,7 @@ func (l *etcdLock) publishChanges(ctx context.Context) {
 		return
 	}
 
-	o := l.current()
-	value := l.value
-	value.Keys = o.Keys
-	value.Rejection = o.Rejection
+	value := l.value.updated(l.current())
 	if value != l.value && l.publish(ctx, value) == nil {
 		l.value = value
 	}

@@ -230,6 +230,7 @@ func (s *Service) registry(c config.Cluster) *jobs.Registry {
 	return jobs.NewRegistry(c, jobs.RegistryOptions{
 		Instance: self, LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log,
 		Finder: s.fallbackFinder(c), Rejection: func() string { return firstLine(s.daemon.Rejection()) },
+		Backups: func() status.BackupReport { return s.daemon.BackupReport(c.Name) },
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
@@ -44,6 +45,9 @@ type RegistryOptions struct {
 	// Rejection returns why this instance has rejected its newest configuration, or "". The result is published in the
 	// instance's entry on the attendance list. Rejection may be nil.
 	Rejection func() string
+
+	// Backups returns the report that is published in the instance's entry. Backups may be nil.
+	Backups func() status.BackupReport
 }
 
 // Registry implements [election.Registry] with keys in the cluster's own etcd. It keeps its connections to the members open.
@@ -127,6 +131,11 @@ func (r *Registry) lockOptions(key string, member uint64) membership.LockOptions
 	if r.Rejection != nil {
 		o.Rejection = r.Rejection()
 	}
+	if r.Backups != nil {
+		report := r.Backups()
+		o.Backup = report.Newest
+		o.Level = int(report.Level)
+	}
 	return o
 }
 
@@ -144,7 +153,7 @@ func boundHost(member uint64) string {
 func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 	var found *pb.RangeResponse
 	var members *pb.MemberListResponse
-	var status *pb.StatusResponse
+	var state *pb.StatusResponse
 	err := r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		found, err = pb.NewKVClient(conn).Range(ctx, r.rangeAll())
 		if err != nil {
@@ -156,8 +165,8 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 			return err
 		}
 
-		status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
-		if err != nil || !hasAlarm(status) {
+		state, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		if err != nil || !hasAlarm(state) {
 			return err
 		}
 		return dropExpired(ctx, conn, found)
@@ -173,7 +182,7 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 			a.Voters = append(a.Voters, m.ID)
 		}
 	}
-	a.Alarmed = hasAlarm(status)
+	a.Alarmed = hasAlarm(state)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

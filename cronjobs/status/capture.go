@@ -197,9 +197,6 @@ func (j *judgement) checkCaptures() {
 		switch {
 		case !v.Behind || j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
 		case v.Refused || v.Complete.IsZero():
-			if j.isStandbyOfDirectory(v.Store) {
-				hint += "\nif each host has its own directory, changes are stored only on the active host: run etcdha status on " + j.Active
-			}
 			j.addWithError(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)
 		default:
@@ -215,10 +212,4 @@ func (j *judgement) checkCaptures() {
 			j.addWithError(Warning, "etcdha storage check URL", v.Log.Err, "the change log in the store %s cannot be read", v.Store)
 		}
 	}
-}
-
-// isStandbyOfDirectory reports whether a store is a directory, and another daemon is active. That daemon may see another directory.
-func (j *judgement) isStandbyOfDirectory(store string) bool {
-	isStandby := !j.Here && j.Active != ""
-	return isStandby && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Name == store && s.Disk != Disk{} })
 }

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +25,9 @@ type Daemon struct {
 	// Rejection is why the daemon has rejected its newest configuration. It is empty if the daemon has accepted it, and for
 	// daemons up to commit 17d524a1, which do not report it.
 	Rejection string
+
+	// Backups is the daemon's report; see [Cluster.BackupReport]. Daemons up to commit 17d524a1 publish none.
+	Backups BackupReport
 }
 
 // Daemons is a list of daemons, sorted by name. A nil list means that the daemons are unknown.
@@ -120,7 +122,7 @@ func (j *judgement) checkDaemonConfigs() {
 			continue
 		}
 
-		hint := "on " + cmp.Or(d.Host, d.Name) + ", correct what this command reports: etcdha daemon check\n" +
+		hint := "on " + d.place() + ", correct what this command reports: etcdha daemon check\n" +
 			"if it reports nothing, the daemon has an older binary or other variables: restart it"
 		j.addWithError(Warning, hint, d.Rejection, "daemon %s has rejected its new configuration, and still uses the old one", d.Name)
 	}

@@ -63,7 +63,7 @@ func Judge(c Cluster, now time.Time) Verdict { return JudgeOn("", c, now) }
 // JudgeOn is like [Judge], for a verdict that is read elsewhere, such as in an alert. The verdict calls the host that has
 // observed the cluster by the given name, instead of "this host".
 func JudgeOn(host string, c Cluster, now time.Time) Verdict {
-	j := &judgement{Cluster: &c, now: now, hostName: host}
+	j := &judgement{Cluster: &c, now: now, hostName: host, keeper: c.findKeeper(now)}
 
 	if !j.QuorumLost(now) {
 		j.checkLeaderless()
@@ -78,18 +78,20 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 
 	j.checkProtection()
 	j.checkDisks()
-	j.checkBackups()
 	j.checkDaemonConfigs()
 	j.checkDaemonKeys()
-	j.checkRestore()
-	j.checkEncryption()
-	j.checkStores()
-	j.checkForeignStore()
-	j.checkNamesakes()
-	j.checkCaptures()
+	if j.keeper == nil {
+		j.checkContents()
+	} else {
+		j.checkKeeper()
+	}
+
 	j.checkQuotas()
 	j.checkCertificates()
-	j.checkJobs()
+	j.checkActiveDaemon()
+	if j.keeper == nil {
+		j.checkJobs()
+	}
 	j.checkDaemons()
 
 	causes := j.causes()
@@ -101,7 +103,7 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	v := Verdict{Reasons: j.reasons, Causes: causes}
 	if len(v.Reasons) == 0 {
 		v.Headline = j.safeHeadline()
-		if lacks := c.missingHostKeys(); lacks != "" {
+		if lacks := c.missingHostKeys(); lacks != "" && j.keeper == nil {
 			v.Headline += "; the newest backup lacks " + lacks
 		}
 		return v
@@ -139,7 +141,8 @@ const (
 type judgement struct {
 	*Cluster
 	now      time.Time
-	hostName string // empty if the reader is on the host that has observed the cluster
+	hostName string  // empty if the reader is on the host that has observed the cluster
+	keeper   *Daemon // see [Cluster.findKeeper]
 	reasons  []Reason
 	topics   []topic // topics[i] belongs to reasons[i]
 }
@@ -163,6 +166,17 @@ func (j *judgement) addWithError(l Level, hint, cause, format string, args ...an
 
 // setKind sets the kind of the most recently added reason.
 func (j *judgement) setKind(kind string) { j.reasons[len(j.reasons)-1].Kind = kind }
+
+// checkContents adds reasons for problems of the backups and the captured changes in the stores.
+func (j *judgement) checkContents() {
+	j.checkBackups()
+	j.checkRestore()
+	j.checkEncryption()
+	j.checkStores()
+	j.checkForeignStore()
+	j.checkNamesakes()
+	j.checkCaptures()
+}
 
 // checkLeaderless reports a problem if the member on this host has no leader. [Judge] skips this check if the whole
 // cluster is known to have lost quorum.
@@ -341,8 +355,8 @@ func (j *judgement) checkCertificates() {
 	}
 }
 
-// checkJobs adds reasons for failed and overdue jobs, and for a cluster without an active instance.
-func (j *judgement) checkJobs() {
+// checkActiveDaemon adds a reason for a cluster without an active instance.
+func (j *judgement) checkActiveDaemon() {
 	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handoverTimeout {
 		hint := "no instance holds the election lock; " + daemonLogHint
 		if j.QuorumLost(j.now) {
@@ -352,7 +366,10 @@ func (j *judgement) checkJobs() {
 		j.setKind(ReasonInactive)
 		j.setTopic(finding.DaemonInactive)
 	}
+}
 
+// checkJobs adds reasons for failed and overdue jobs.
+func (j *judgement) checkJobs() {
 	for i := range j.Jobs {
 		job := &j.Jobs[i]
 

@@ -290,7 +290,7 @@ func (j *judgement) checkStores() {
 		}
 
 		othersAreCurrent := latest != nil && !j.isOverdueInAllStores() && !j.Unsaved()
-		if othersAreCurrent && j.BackupOverdue(s, j.now) {
+		if othersAreCurrent && j.keeper == nil && j.BackupOverdue(s, j.now) {
 			j.add(Danger, j.manualRunHint(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)
 			j.setTopic(finding.StoreBehind, s.Name)
 		}
@@ -352,6 +352,9 @@ func (j *judgement) damagedBackupIDs() []string {
 
 // safeHeadline returns the headline for a cluster that has no problems.
 func (j *judgement) safeHeadline() string {
+	if j.keeper != nil {
+		return j.keeper.place() + " has the newest backups in its own directory and reports no problem, " + j.tolerance()
+	}
 	if job := j.Foreign(); job != nil {
 		return "the other tool's snapshot passed a rehearsal " + Relative(job.Last.Finished, j.now)
 	}
@@ -368,11 +371,13 @@ func (j *judgement) safeHeadline() string {
 		parts = append(parts, "proven by a verification "+Relative(b.Proven(), j.now))
 	}
 
-	lose := "can lose " + english.Plural(j.Margin, "member", "")
-	if j.voterCount() == 1 {
-		lose = "stops if its only voter fails"
-	}
-	parts = append(parts, lose)
+	return strings.Join(append(parts, j.tolerance()), ", ")
+}
 
-	return strings.Join(parts, ", ")
+// tolerance says how many members can fail.
+func (j *judgement) tolerance() string {
+	if j.voterCount() == 1 {
+		return "stops if its only voter fails"
+	}
+	return "can lose " + english.Plural(j.Margin, "member", "")
 }

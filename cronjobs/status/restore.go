@@ -56,8 +56,7 @@ func (j *judgement) checkRestore() {
 	r := &j.Restore
 	switch {
 	case j.KeyErr != "":
-		j.add(Danger, KeyHint, "%s cannot verify or restore any backup: %s", j.host(), j.KeyErr)
-		j.setBrief(j.host() + " cannot verify or restore any backup")
+		j.addKeyError()
 	case r.Unknown:
 		j.addWithError(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
@@ -80,6 +79,11 @@ func (j *judgement) checkRestore() {
 	}
 
 	j.checkRecoveryKey()
+}
+
+func (j *judgement) addKeyError() {
+	j.add(Danger, KeyHint, "%s cannot verify or restore any backup: %s", j.host(), j.KeyErr)
+	j.setBrief(j.host() + " cannot verify or restore any backup")
 }
 
 // checkRecoveryKey adds a reason if new backups could not be decrypted after the loss of all hosts.

@@ -65,6 +65,20 @@ func (f *form) live() {
 		step()
 		f.expectNoDanger()
 	}
+	f.awaitSafety()
+}
+
+// awaitSafety waits until status on each member's host has no warning, except that two voters tolerate no failure.
+func (f *form) awaitSafety() {
+	f.t.Helper()
+	for _, n := range f.members {
+		if len(f.members) > 2 {
+			n.eventually("etcdha status")
+			continue
+		}
+		n.eventually(`etcdha status | tee /dev/stderr >verdict; grep -q daemons verdict
+			test -z "$(grep -E '^  (warning|danger) ' verdict | grep -iv 'one more failure')"`)
+	}
 }
 
 // expectNoDanger runs status on each member's host. It may warn, as of a daemon that has just started, or of two voters.

@@ -28,6 +28,8 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 			Host      string    `json:"host"`
 			Keys      string    `json:"keys"`
 			Rejection string    `json:"rejection"`
+			Backup    string    `json:"backup"`
+			Level     int       `json:"level"`
 			Member    uint64    `json:"member"`
 			ClusterID uint64    `json:"clusterID"`
 			Since     time.Time `json:"since"`
@@ -46,6 +48,7 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 		if strings.HasPrefix(key, "instances/") {
 			registered = append(registered, status.Daemon{
 				Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since, Rejection: e.Rejection,
+				Backups: status.BackupReport{Newest: e.Backup, Level: min(status.Level(e.Level), status.Danger)},
 			})
 		} else {
 			active = e.Who
