@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -303,10 +304,10 @@ func (o *observation) identifyHost() node {
 	host, _ := os.Hostname()
 	self := node{name: o.nodeNamed(host)}
 
-	addresses, _ := net.InterfaceAddrs() // may fail in the sandbox of a systemd service
-	for _, a := range addresses {
-		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLoopback() {
-			self.addresses = append(self.addresses, n.IP.String())
+	all, _ := ipaddress.All() // fails in the sandbox of the service
+	for _, ip := range all {
+		if !ip.IsLoopback() {
+			self.addresses = append(self.addresses, ip.String())
 		}
 	}
 

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -82,12 +82,7 @@ func isOnThisHost(server net.Addr) bool {
 	if !isTCP { // a Unix socket
 		return server != nil
 	}
-
-	own, _ := net.InterfaceAddrs() // after an error, only loopback counts
-	return tcp.IP.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
-		network, ok := a.(*net.IPNet)
-		return ok && network.IP.Equal(tcp.IP)
-	})
+	return ipaddress.IsOwn(tcp.IP)
 }
 
 // configuredQuota returns the quota in bytes that a member's settings give it, or 0 if they are not known.

@@ -1,22 +1,14 @@
 package apiserver
 
-import (
-	"fmt"
-	"net"
-)
+import "github.com/etcdha/etcdha/internal/node/ipaddress"
 
 // addresses returns the addresses of the host's interfaces, without loopback.
-func addresses() ([]string, error) {
-	interfaces, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, fmt.Errorf("list addresses: %w", err)
-	}
-
-	var all []string
-	for _, a := range interfaces {
-		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLoopback() && !n.IP.IsLinkLocalUnicast() {
-			all = append(all, n.IP.String())
+func addresses() (own []string, err error) {
+	all, err := ipaddress.All()
+	for _, ip := range all {
+		if !ip.IsLoopback() && !ip.IsLinkLocalUnicast() {
+			own = append(own, ip.String())
 		}
 	}
-	return all, nil
+	return own, err
 }

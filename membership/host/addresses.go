@@ -7,12 +7,12 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // LookupHost resolves a host name. Tests replace it.
@@ -20,15 +20,11 @@ var LookupHost = net.DefaultResolver.LookupHost
 
 // Addresses returns the IP addresses of all interfaces of this host.
 func Addresses() (own []string, err error) {
-	addresses, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, fmt.Errorf("cannot list this host's addresses: %w", err)
+	all, err := ipaddress.All()
+	for _, ip := range all {
+		own = append(own, ip.String())
 	}
-
-	for _, a := range addresses {
-		own = append(own, strings.Split(a.String(), "/")[0])
-	}
-	return own, nil
+	return own, err
 }
 
 // hasAddress reports whether addresses, a result of [Addresses], contains an IP address in any notation.
@@ -39,9 +35,7 @@ func hasAddress(addresses []string, address string) bool {
 
 // IsLocal reports whether an endpoint is on this host. It does not resolve names.
 func IsLocal(endpoint string) bool {
-	own, _ := Addresses()
-	isOwn := func(host string) bool { return hasAddress(own, host) }
-	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
+	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwnAddress)
 }
 
 // LeadsHere is like [IsLocal], but also resolves a name. The name of a clone's original, or of a load balancer, leads elsewhere.
@@ -49,24 +43,7 @@ func LeadsHere(ctx context.Context, endpoint string) bool {
 	return IsLocal(endpoint) || slices.ContainsFunc(resolve(ctx, endpoint), isOwnAddress)
 }
 
-// isOwnAddress reports whether an IP address is this host's. The route to such an address has it as its source. Unlike [Addresses],
-// this needs no netlink, which the sandbox of the etcdha service forbids.
-func isOwnAddress(address string) bool {
-	source, err := sourceAddress(net.JoinHostPort(address, "9")) // any port will do
-	return etcdclient.IsLoopback(address) || err == nil && net.ParseIP(source).Equal(net.ParseIP(address))
-}
-
-// sourceAddress returns the address from which this host would connect to HOST:PORT.
-func sourceAddress(hostPort string) (string, error) {
-	route, err := net.Dial("udp", hostPort) // dialing UDP sends no packet
-	if err != nil {
-		return "", err
-	}
-	defer route.Close()
-
-	address, _, err := net.SplitHostPort(route.LocalAddr().String())
-	return address, err
-}
+func isOwnAddress(address string) bool { return ipaddress.IsOwn(net.ParseIP(address)) }
 
 // IsLoopbackName reports whether an endpoint has a name other than localhost that resolves only to loopback addresses. Debian's
 // /etc/hosts gives a host's own name the address 127.0.1.1.
@@ -152,7 +129,7 @@ func PeerURLLike(other string) ([]string, error) {
 		return nil, err
 	}
 
-	address, err := sourceAddress(u.Host)
+	address, err := ipaddress.Source(u.Host)
 	if err != nil {
 		return nil, fail.WithHint(fmt.Errorf("cannot determine this host's address: %w", err), "give --peer-urls")
 	}
