@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
@@ -65,4 +66,28 @@ func TestAMissingPathDoesNotKeepADeadMemberFromBeingReplaced(t *testing.T) {
 	s.host("m4").missingPaths = s.host("m1").keptPaths
 
 	expect.Contains(t, s.must("replace m3 m4 --gone=m3").work.Warnings, "m4 lacks /etc/app/key.pem")
+}
+
+// The etcd of m3 was started by hand, as with docker run.
+func TestARemovedHostWithoutAUnitLosesTheService(t *testing.T) {
+	s := newSite(t, three)
+	s.host("m3").flags = nil
+	s.host("m3").owner = datadir.Owner{}
+
+	s.must("remove m3")
+
+	expect.Contains(t, s.host("m3").state(), "service=false secrets=false")
+}
+
+// Without a unit or a running member, nothing shows that the host's service belongs to this cluster.
+func TestTheServiceOfAStoppedHostWithoutAUnitIsNamed(t *testing.T) {
+	s := newSite(t, oneDead)
+	s.host("m3").isDown = false
+	s.host("m3").flags = nil
+	s.host("m3").owner = datadir.Owner{}
+
+	c := s.must("remove m3")
+
+	expect.Contains(t, s.host("m3").state(), "service=true secrets=true")
+	expect.Contains(t, strings.Join(c.left, "\n"), "m3 still has the etcdha service and its secrets")
 }
