@@ -54,6 +54,13 @@ func summarize(c *status.Cluster, now time.Time) summary {
 		return s
 	}
 
+	if keeper := s.Verdict.Keeper; keeper != "" {
+		s.None = "see " + keeper
+		s.WhyNone = "the newest backups are in a directory on " + keeper
+		s.Never = "see " + keeper
+		return s
+	}
+
 	latest := c.Latest(status.Listed)
 	readable := withReadableStores(c, now)
 	restorable := readable.Latest(status.Listed)

@@ -38,6 +38,10 @@ type Verdict struct {
 
 	// Causes groups the problems by their root cause, for display.
 	Causes []Cause
+
+	// Keeper is the host that has the newest backups in a directory of its own, if that is another host. The verdict then relies on
+	// that host's report. Otherwise, Keeper is empty.
+	Keeper string
 }
 
 // Reason is one problem of a cluster.
@@ -101,6 +105,10 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	slices.SortStableFunc(j.reasons, func(a, b Reason) int { return cmp.Compare(b.Level, a.Level) })
 
 	v := Verdict{Reasons: j.reasons, Causes: causes}
+	if j.keeper != nil {
+		v.Keeper = j.keeper.place()
+	}
+
 	if len(v.Reasons) == 0 {
 		v.Headline = j.safeHeadline()
 		if lacks := c.missingHostKeys(); lacks != "" && j.keeper == nil {

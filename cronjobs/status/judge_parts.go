@@ -94,15 +94,3 @@ func (j *judgement) isOverdueInAllStores() bool {
 	}
 	return true
 }
-
-// otherHostHint returns a hint that the newest backups may be on another host, where the daemon that takes the backups
-// runs. It returns "" unless all stores are directories and another daemon takes the backups.
-func (j *judgement) otherHostHint() string {
-	hasOtherWriter := j.Active != "" && !j.Here && len(j.Daemons) > 1
-	hasBucket := slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Disk == Disk{} })
-	if !hasOtherWriter || hasBucket {
-		return ""
-	}
-	return "unless the hosts share the store's directory, only " + j.Active + " has the newest backups\n" +
-		"if this host is not " + j.Active + ", check there: etcdha status"
-}

@@ -21,12 +21,13 @@ type BackupReport struct {
 func (c *Cluster) BackupReport(now time.Time) BackupReport {
 	directories := Cluster{Observation: Observation{Stores: c.directories()}}
 	newest := directories.Latest(Failed)
-	hasOtherHosts := len(c.Daemons) > 1 && c.Daemons.OnlyHost() == ""
-	if !c.Here || newest == nil || !hasOtherHosts {
+	if !c.Here || newest == nil || !c.hasSeveralHosts() {
 		return BackupReport{}
 	}
 
 	j := &judgement{Cluster: c, now: now}
+	j.checkDataLoss()
+	j.checkDisks()
 	j.checkContents()
 	j.checkJobs()
 
@@ -36,6 +37,9 @@ func (c *Cluster) BackupReport(now time.Time) BackupReport {
 	}
 	return report
 }
+
+// hasSeveralHosts reports whether daemons may run on more than one host.
+func (c *Cluster) hasSeveralHosts() bool { return len(c.Daemons) > 1 && c.Daemons.OnlyHost() == "" }
 
 // directories returns the stores that are known to be directories.
 func (c *Cluster) directories() []Store {
@@ -71,10 +75,25 @@ func (j *judgement) checkKeeper() {
 		j.setNotYet()
 	}
 
-	if j.KeyErr != "" {
+	isFromDirectory := slices.ContainsFunc(j.directories(), func(s Store) bool { return s.Name == j.Restore.Store })
+	switch {
+	case j.KeyErr != "":
 		j.addKeyError()
+	case j.Restore.Unopened && !isFromDirectory: // a directory may have only backups from before a change of keys
+		j.addUnopened()
 	}
 	j.checkStores()
+}
+
+// otherHostHint returns a hint that the newest backups may be on the active daemon's host, for when that daemon has no report.
+// It returns "" unless all stores are directories and another daemon is active.
+func (j *judgement) otherHostHint() string {
+	hasOtherWriter := j.Active != "" && !j.Here && j.hasSeveralHosts()
+	if !hasOtherWriter || len(j.directories()) < len(j.Stores) {
+		return ""
+	}
+	return "unless the hosts share the store's directory, only " + j.Active + " has the newest backups\n" +
+		"if this host is not " + j.Active + ", check there: etcdha status"
 }
 
 // place returns the daemon's host, or its name if the host is unknown.

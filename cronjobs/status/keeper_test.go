@@ -34,13 +34,16 @@ func standbyOf(active status.Cluster) status.Cluster {
 // Whatever is wrong with the backups, a standby with its own directory gives the same level as the active daemon.
 func TestStandbyAgreesWithTheActiveDaemon(t *testing.T) {
 	faults := map[string]func(*status.Cluster){
-		"none":              func(*status.Cluster) {},
-		"a damaged backup":  func(c *status.Cluster) { c.Stores[1].Backups[3].Rung = status.Failed },
-		"an outdated store": func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:5] },
-		"a failing store":   func(c *status.Cluster) { c.Stores[1].Err = "denied" },
-		"a failed restore":  func(c *status.Cluster) { c.Restore.Err = "a gap" },
-		"a refused capture": func(c *status.Cluster) { c.Captures = []status.Capture{{Store: "local", Refused: true}} },
-		"a failed job":      func(c *status.Cluster) { c.Jobs[0].Last = &status.Record{Slot: statustest.Now, Kind: status.KindStore} },
+		"none":                func(*status.Cluster) {},
+		"a damaged backup":    func(c *status.Cluster) { c.Stores[1].Backups[3].Rung = status.Failed },
+		"an outdated store":   func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:5] },
+		"a failing store":     func(c *status.Cluster) { c.Stores[1].Err = "denied" },
+		"a full disk":         func(c *status.Cluster) { c.Stores[1].Disk.Free = 0 },
+		"lost data":           func(c *status.Cluster) { c.Lost = &status.Lost{Store: "local", Had: 9} },
+		"a suspicious backup": func(c *status.Cluster) { c.Stores[1].Backups[len(c.Stores[1].Backups)-1].Suspicious = "is empty" },
+		"a failed restore":    func(c *status.Cluster) { c.Restore.Err = "a gap" },
+		"a refused capture":   func(c *status.Cluster) { c.Captures = []status.Capture{{Store: "local", Refused: true}} },
+		"a failed job":        func(c *status.Cluster) { c.Jobs[0].Last = &status.Record{Slot: statustest.Now, Kind: status.KindStore} },
 	}
 
 	for first, addFirst := range faults {
@@ -85,7 +88,14 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 			func(c *status.Cluster) { c.KeyErr = "no key fits" },
 			[]string{"this host cannot verify or restore any backup: no key fits"},
 		},
-		"it cannot read the bucket": {func(c *status.Cluster) { c.Stores[0].Err = "denied" }, []string{"the store s3 cannot be read"}},
+		"it cannot decrypt the bucket": {
+			func(c *status.Cluster) {
+				c.Restore = status.Restore{Store: "s3", Backup: status.Backup{ID: "b"}, Unopened: true}
+			},
+			[]string{"this host's keys cannot decrypt the newest backup, b in the store s3"},
+		},
+		"it cannot decrypt its old backups": {func(c *status.Cluster) { c.Restore = status.Restore{Store: "local", Unopened: true} }, nil},
+		"it cannot read the bucket":         {func(c *status.Cluster) { c.Stores[0].Err = "denied" }, []string{"the store s3 cannot be read"}},
 	} {
 		c := standbyOf(activeOnSecondHost())
 		test.change(&c)
