@@ -262,8 +262,11 @@ func (r *Restarts) hostOfLocalMember(m *membership.Member) (*machine, error) {
 	return r.local, nil
 }
 
-func (t *hostTask) plan(ctx context.Context) (err error) {
-	t.ChangePlan, err = provision.PlanChange.On(ctx, t.host, t.change)
+func (t *hostTask) plan(ctx context.Context) error {
+	plan, err := provision.PlanChange.On(ctx, t.host, t.change)
+	if err == nil {
+		t.ChangePlan = plan
+	}
 	return err
 }
 
@@ -311,33 +314,40 @@ func (t *hostTask) wasInterrupted() bool {
 // awaitInterrupted waits until the restart that an interrupted command has begun is over, or can be resumed. systemd and
 // kubelet complete such a restart on their own, so the member may still be stopping or starting.
 func (r *Restarts) awaitInterrupted(ctx context.Context, _ *Work) error {
-	for _, t := range r.tasks {
-		if !t.wasInterrupted() || t.resumes() {
-			continue
+	i := slices.IndexFunc(r.tasks, (*hostTask).wasInterrupted)
+	if i < 0 || r.mustRepair() {
+		return nil
+	}
+	t := r.tasks[i]
+
+	// Ignore a timeout, because checkSafety then refuses the restart and says why.
+	var planErr error
+	_ = r.await(ctx, "the interrupted restart of "+t.member.Label()+" is not over yet", func() error {
+		planErr = t.plan(ctx)
+		if planErr != nil || t.resumes() {
+			return nil
+		}
+		if err := r.observe(ctx); err != nil {
+			return err
 		}
 
-		// Ignore a timeout, because checkSafety then refuses the restart and says why.
-		_ = r.await(ctx, "the interrupted restart of "+t.member.Label()+" is not over yet", func() error {
-			if err := t.plan(ctx); err != nil || t.resumes() {
-				return err
-			}
-			if err := r.observe(ctx); err != nil {
-				return err
-			}
-
-			if m, _ := r.seen.State().Member(t.member.ID); !m.Able() {
-				return errors.New("it is not healthy")
-			}
-			return nil
-		})
-	}
-	return ctx.Err()
+		if m, _ := r.seen.State().Member(t.member.ID); !m.Able() {
+			return errors.New("it is not healthy")
+		}
+		return nil
+	})
+	return errors.Join(planErr, ctx.Err())
 }
 
-// checkSafety checks, before the first restart, that each planned restart will be safe. It skips the checks if this
-// command must first repair the cluster. Such a repair resumes an interrupted restart, or replaces expired certificates.
+// mustRepair reports whether this command must first repair the cluster. Such a repair resumes an interrupted restart, or
+// replaces expired certificates.
+func (r *Restarts) mustRepair() bool {
+	return slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.resumes() || len(r.expired(t)) > 0 })
+}
+
+// checkSafety checks, before the first restart, that each planned restart will be safe. It skips the checks before a repair.
 func (r *Restarts) checkSafety(_ context.Context, w *Work) error {
-	if slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.resumes() || len(r.expired(t)) > 0 }) {
+	if r.mustRepair() {
 		if len(r.seen.Listed()) < 3 {
 			w.warn("etcd and the API will pause during each restart")
 		}
