@@ -101,9 +101,8 @@ func IsOfAnotherHost(flags []string) bool {
 
 // IsNamed reports whether a host name or an IP address belongs to this host.
 func IsNamed(ctx context.Context, name string) bool {
-	own, _ := Addresses()
 	hostname, _ := os.Hostname()
-	return name == hostname || etcdclient.IsLoopback(name) || IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), own)
+	return name == hostname || LeadsHere(ctx, "ssh://"+net.JoinHostPort(name, "22"))
 }
 
 // IsAt reports whether the host in a URL is, or resolves to, one of the given IP addresses.

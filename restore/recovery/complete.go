@@ -177,8 +177,8 @@ func (v *View) savers(s *source) []*Host {
 	return filter(v.Readers(), func(h *Host) bool { return h.votes(s.state) || slices.Contains(v.apiServers(s), h) })
 }
 
-// withOwnStore returns the voters that run the service and have a separate store. Each needs its own backup of the restored
-// cluster. A store counts as separate if its newest backup differs from v.Backup.
+// withOwnStore returns the voters that run the service and have a separate store. Each should get a backup of the restored
+// cluster, because it may become the active host. A store counts as separate if its newest backup differs from v.Backup.
 func (v *View) withOwnStore(s *source) []*Host {
 	return v.where(func(h *Host) bool {
 		hasOther := h.Backup != nil && h.Backup.ID != v.Backup.ID && len(h.Backup.Failed) == 0

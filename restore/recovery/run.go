@@ -226,7 +226,7 @@ func (r *Recovery) runStep(ctx context.Context, v *View, step *Step) (*View, err
 
 		err := fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
 		all = errors.Join(all, err)
-		if step.Kind == Save && i > 0 { // the recovery needs one backup; a host with its own store saves again at its next slot
+		if step.Kind == Save && i > 0 { // the recovery needs one backup; a host with its own store saves again once it is active
 			continue
 		}
 

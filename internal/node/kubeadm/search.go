@@ -24,12 +24,9 @@ func newSearch(root, certificates string) *search {
 	return s
 }
 
-// kubeadmPods are the programs whose manifests kubeadm writes.
-var kubeadmPods = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
-
 // isKubeadmPod reports whether name is the path of a manifest that kubeadm writes.
 func isKubeadmPod(name string) bool {
-	return slices.ContainsFunc(kubeadmPods, func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
+	return slices.ContainsFunc(Pods(), func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
 }
 
 // addPods adds the files that static pods read. It includes kubeadm's pods even if they are stopped.
@@ -40,7 +37,7 @@ func (s *search) addPods() error {
 		return err
 	}
 
-	for _, program := range kubeadmPods {
+	for _, program := range Pods() {
 		if p, err := staticpod.Read(host, staticpod.Find(host, program)); err == nil && p.Path == staticpod.Aside(program) {
 			pods = append(pods, p)
 		}
