@@ -77,7 +77,7 @@ func (f *form) awaitSafety() {
 			continue
 		}
 		n.eventually(`etcdha status | tee /dev/stderr >verdict; grep -q daemons verdict
-			test -z "$(grep -E '^  (warning|danger) ' verdict | grep -iv 'one more failure')"`)
+			test -z "$(grep -E '^  (warning|danger) ' verdict | grep -v 'has 2 healthy voters')"`)
 	}
 }
 
