@@ -89,7 +89,10 @@ defaults:
     verify: {schedule: "0 4 * * sun", jitter: 2h}
     rehearse: {schedule: "0 5 * * sat", jitter: 2h}
     prune: {schedule: "15 2 * * *", jitter: 30m}
-    defrag: {schedule: "30 1 1 * *", timeZone: UTC}
+    defrag:
+      schedule: "30 1 1 * *"
+      timeZone: UTC
+      minFree: 30%                            # skip a member unless this much of its db is free
     health: {schedule: "*/30 * * * * *", jitter: 10s}  # six fields: seconds first
 
 clusters:

@@ -52,8 +52,7 @@ type DefragProgress struct {
 // etcd copies the whole db, even if that frees little space. When you retry after an error, set [DefragOptions.Free] to
 // skip the members that are done.
 func Defrag(ctx context.Context, o DefragOptions) error {
-	d := &defrag{options: o, wasLeader: make(map[quorum.ID]bool), done: make(map[quorum.ID]bool), warned: make(map[string]bool)}
-	d.run = newRun(o.Client, o.Observe, o.Who, d)
+	d := newDefrag(o)
 	defer d.unlock(ctx)
 
 	if err := d.defragAll(ctx); err != nil {
@@ -66,6 +65,36 @@ func Defrag(ctx context.Context, o DefragOptions) error {
 	return nil
 }
 
+// PlanDefrag returns the members that [Defrag] would defragment now, in that order, or the error with which it would refuse
+// to begin. It reports the same warnings, and calls [DefragOptions.Observed] with the state of the cluster. It changes
+// nothing, and takes no lock.
+func PlanDefrag(ctx context.Context, o DefragOptions) ([]*Member, error) {
+	d := newDefrag(o)
+	seen, err := d.begin(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("defragment: %w", err)
+	}
+
+	var planned []*Member
+	for {
+		m, err := d.pick(seen)
+		if err != nil {
+			return nil, fmt.Errorf("defragment: %w", err)
+		}
+		if m == nil {
+			break
+		}
+
+		d.done[m.ID] = true
+		planned = append(planned, m)
+	}
+
+	if o.Observed != nil {
+		o.Observed(seen)
+	}
+	return planned, nil
+}
+
 // defrag holds the state of one call to Defrag. It implements [Reporter], to pass on the reasons for waiting.
 type defrag struct {
 	*run
@@ -74,6 +103,12 @@ type defrag struct {
 	wasLeader map[quorum.ID]bool
 	done      map[quorum.ID]bool
 	warned    map[string]bool // warnings that were already shown
+}
+
+func newDefrag(o DefragOptions) *defrag {
+	d := &defrag{options: o, wasLeader: make(map[quorum.ID]bool), done: make(map[quorum.ID]bool), warned: make(map[string]bool)}
+	d.run = newRun(o.Client, o.Observe, o.Who, d)
+	return d
 }
 
 func (d *defrag) Waiting(_ Step, why string) { d.warn("waiting: " + why) }
@@ -85,16 +120,25 @@ func (d *defrag) warn(text string) {
 	}
 }
 
-func (d *defrag) defragAll(ctx context.Context) error {
+// begin observes the cluster, and warns of its learners.
+func (d *defrag) begin(ctx context.Context) (*Observation, error) {
 	o, err := d.observe(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	for _, m := range o.Listed() {
 		if m.Learner {
 			d.warn(fmt.Sprintf("%s is a learner, and etcd cannot defragment learners", m.Label()))
 		}
+	}
+	return o, nil
+}
+
+func (d *defrag) defragAll(ctx context.Context) error {
+	o, err := d.begin(ctx)
+	if err != nil {
+		return err
 	}
 
 	for {

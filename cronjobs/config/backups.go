@@ -83,13 +83,23 @@ func (b *Budget) shape() *shape {
 // bytes are read once a week.
 const defaultSample = 1.0 / 7
 
-// percentage parses a value such as 15% into a fraction between 0 and 1.
+// percentage reads a value such as 15% as a fraction between 0 and 1.
 func percentage(r *reader, v value) (float64, bool) {
-	digits, percent := strings.CutSuffix(v.text, "%")
-	share, err := strconv.ParseFloat(digits, 64)
-	if !percent || err != nil || !(share > 0 && share <= 100) {
+	share, ok := parsePercentage(v.text)
+	if !ok {
 		r.reject(v, "invalid percentage", "use more than 0% and at most 100%, as in 15%")
+	}
+	return share, ok
+}
+
+// parsePercentage converts a text such as 15% to a fraction. It accepts more than 0%, and at most 100%.
+func parsePercentage(text string) (share float64, ok bool) {
+	digits, hasSign := strings.CutSuffix(text, "%")
+	percent, err := strconv.ParseFloat(digits, 64)
+
+	isInRange := percent > 0 && percent <= 100
+	if !hasSign || err != nil || !isInRange {
 		return 0, false
 	}
-	return share / 100, true
+	return percent / 100, true
 }

@@ -24,6 +24,10 @@ type Job struct {
 	// Ping is a URL to request after each successful run, or "" for none.
 	Ping Secret
 
+	// MinFree is the fraction of a member's db that must be free for the defrag job to defragment that member. It is 0 for
+	// all other jobs.
+	MinFree float64
+
 	Line int
 }
 
@@ -33,17 +37,28 @@ const (
 )
 
 func (j *Job) shape(timeZone **time.Location) *shape {
-	return &shape{jobShape, append([]key{
+	s := &shape{jobShape, append([]key{
 		text("schedule", &j.Spec, asWritten), duration("jitter", &j.Jitter), duration("deadline", &j.Deadline), zone("timeZone", timeZone),
 	}, secret(jobShape, pingKey, &j.Ping)...)}
+
+	if j.Name == jobname.Defrag {
+		j.MinFree = defaultMinFree
+		s.name = defragShape
+		s.keys = append(s.keys, scalar("minFree", aText, &j.MinFree, minFree))
+	}
+	return s
 }
+
+// isJob reports whether s has the keys of a job.
+func (s *shape) isJob() bool { return s.name == jobShape || s.name == defragShape }
 
 // jobsShape defines the keys of the "jobs" section: the time zone first, then one key per job. The job keys are bound
 // to a throwaway [Job], because a real Job is created only when the job has a schedule.
 func jobsShape(timeZone **time.Location) *shape {
 	s := &shape{"jobs", []key{zone("timeZone", timeZone)}}
 	for _, name := range jobname.All {
-		s.keys = append(s.keys, key{name: string(name), kind: aSection, below: new(Job).shape(new(*time.Location))})
+		job := Job{Name: name}
+		s.keys = append(s.keys, key{name: string(name), kind: aSection, below: job.shape(new(*time.Location))})
 	}
 	return s
 }

@@ -89,7 +89,8 @@ func (s *shape) unknownKeyHint(name string) string {
 
 	var elsewhere []string
 	for _, other := range shapes() {
-		if other.has(name) && other.name != s.name {
+		isSharedByJobs := other.name == defragShape && slices.Contains(elsewhere, jobShape)
+		if other.has(name) && other.name != s.name && !isSharedByJobs {
 			elsewhere = append(elsewhere, other.name)
 		}
 	}

@@ -23,6 +23,7 @@ func TestReleasedConfiguration(t *testing.T) {
 		"released-fourth.yaml":   "released-fourth-settings.txt",
 
 		"released-store-keep.yaml": "released-store-keep-settings.txt",
+		"released-min-free.yaml":   "released-min-free-settings.txt",
 
 		// The init of commit b5209023 wrote these files.
 		"released-init-bucket.yaml":    "released-init-bucket-settings.txt",

@@ -164,7 +164,7 @@ func (s *scope) omits(m *mapping, of *shape, key string) bool {
 		return key == "server"
 	case of == nil:
 		return m.path == "stores" && !slices.Contains(s.stores, key)
-	case of.name == jobShape:
+	case of.isJob():
 		return strings.HasPrefix(key, pingKey) && !strings.HasSuffix(m.path, "."+string(s.job))
 	case of.name == clusterShape || of.name == defaultsShape:
 		return slices.Contains(s.unused, key)

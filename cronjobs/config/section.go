@@ -108,7 +108,7 @@ func (s *shape) mappingHint(n *yaml.Node) string {
 		return "indent the section's settings below it, or remove the empty section"
 	case s == nil:
 		return "add one NAME: VALUE pair per line below it"
-	case s.name == jobShape:
+	case s.isJob():
 		return `write it as {schedule: "0 * * * *"}`
 	}
 	return "add the section's settings below it: " + strings.Join(s.names(), ", ")

@@ -196,14 +196,6 @@ func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found 
 	return slices.DeleteFunc(causes, func(c finding.Cause) bool { return c.Covers[0] >= len(found) })
 }
 
-// minDefragGain is the minimum fraction of a member's db that a defragmentation must free. A smaller gain is not worth the
-// member's downtime.
-//
-// The threshold also makes a repeated run skip the members that were just defragmented. A cluster with one voter depends on
-// this. While its only member is being defragmented, the election lock cannot be renewed, so the run is interrupted and later
-// repeated. Without the threshold, it would repeat forever.
-const minDefragGain = 0.1
-
 var _ = register(jobname.Defrag, (*Worker).defrag)
 
 // defrag defragments one member after the other.
@@ -211,9 +203,10 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 
+	minFree := w.cluster.MinFree()
 	var done, warned []string
 	err := membership.Defrag(ctx, membership.DefragOptions{
-		Client: client, Observe: w.observeOptions(w.finder.Complete(ctx, w.etcd)), Who: w.lockHolder(), Free: minDefragGain, MayAct: run.MayAct,
+		Client: client, Observe: w.observeOptions(w.finder.Complete(ctx, w.etcd)), Who: w.lockHolder(), Free: minFree, MayAct: run.MayAct,
 		Progress: func(p membership.DefragProgress) {
 			switch {
 			case p.Warning != "":
@@ -221,13 +214,15 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 				warned = append(warned, p.Warning)
 			case p.Done:
 				done = append(done, fmt.Sprintf("%s from %s to %s", p.Member, humanize.IBytes(uint64(p.Before)), humanize.IBytes(uint64(p.After))))
+			default:
+				w.Log.Info("defragmenting", "member", p.Member, "size", humanize.IBytes(uint64(p.Before)))
 			}
 		},
 	})
 
 	if err == nil && len(done) == 0 {
-		return strings.Join(append([]string{"nothing to defragment: no member would free at least 1 MiB and 10% of its db"},
-			warned...), "; "), nil
+		nothing := fmt.Sprintf("nothing to defragment: no member would free at least 1 MiB and %.4g%% of its db", 100*minFree)
+		return strings.Join(append([]string{nothing}, warned...), "; "), nil
 	}
 	return strings.Join(done, ", "), err
 }

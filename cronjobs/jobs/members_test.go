@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -107,6 +108,13 @@ func TestDefrag(t *testing.T) {
 		}
 		return nil
 	})
+
+	w.config.Jobs = []config.Job{{Name: jobname.Defrag, MinFree: 0.9995}}
+	if got, want := w.mustDo(jobname.Defrag, w.slot()), "at least 1 MiB and 99.95% of its db"; !strings.HasSuffix(got, want) {
+		t.Errorf("below the threshold: got %q, want %q at the end", got, want)
+	}
+	w.config.Jobs = nil
+
 	asked := 0
 	run := cronjobs.Run{Job: jobname.Defrag, Slot: w.slot(), MayAct: func() error {
 		if asked++; asked > 1 {

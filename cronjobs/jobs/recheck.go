@@ -20,7 +20,7 @@ func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
 			return w.hasFixedFinding(ctx, last.Audit)
 		case last.Job == jobname.Defrag:
 			o, err := w.observe(ctx)
-			return err == nil && o.Leader != 0 && !slices.ContainsFunc(o.Listed(), mayNeedDefrag), err
+			return err == nil && o.Leader != 0 && !slices.ContainsFunc(o.Listed(), w.mayNeedDefrag), err
 		case last.Job == jobname.VerifyForeign:
 			newest, err := w.NewestForeign(ctx)
 			return err == nil && newest.Modified.After(last.Started), err
@@ -30,8 +30,8 @@ func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
 	return mayPass
 }
 
-func mayNeedDefrag(m *membership.Member) bool {
-	return !m.Learner && (m.Status == nil || !m.Status.FreesLittle(minDefragGain))
+func (w *Worker) mayNeedDefrag(m *membership.Member) bool {
+	return !m.Learner && (m.Status == nil || !m.Status.FreesLittle(w.cluster.MinFree()))
 }
 
 // hasFixedFinding repeats the audit checks that had findings, and reports whether any result has improved. It skips the

@@ -1,6 +1,7 @@
 package membercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,41 +15,122 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
+type defragOptions struct {
+	members option.Members
+	minFree string
+}
+
 func defragCommand() *cli.Command {
-	o := new(option.Members)
+	o := new(defragOptions)
+	minFree := &cli.StringFlag{
+		Name:        "min-free",
+		Usage:       "skip a member unless this `PERCENTAGE` of its db, and at least 1 MiB, is free",
+		Destination: &o.minFree,
+	}
+
 	return &cli.Command{
-		Name:      "defrag",
-		Usage:     "defragment every voter, one at a time, the leader last",
-		UsageText: "etcdha member defrag",
+		Name:  "defrag",
+		Usage: "defragment every voter, one at a time, the leader last",
+		UsageText: `etcdha member defrag
+etcdha member defrag --min-free 30%`,
 		Description: `A member serves no requests while its db is rewritten. This takes about as long as writing
 the db to disk. A member is defragmented only if all other members are healthy. The leader
 transfers leadership before it is defragmented. etcd does not defragment learners.`,
-		Flags:  append(append([]cli.Flag{o.ZoneFlag()}, o.Etcd.Flags()...), cmdline.DryRunFlag()),
+		Flags:  slices.Concat([]cli.Flag{minFree, o.members.ZoneFlag()}, o.members.Etcd.Flags(), []cli.Flag{cmdline.DryRunFlag()}),
 		Action: cmdline.Action(defrag, o),
 	}
 }
 
-func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
-	m, err := o.Open(ctx, c)
+// threshold returns the value of --min-free as a fraction, or 0 without that flag.
+func (o *defragOptions) threshold(c *cmdline.Call) (float64, error) {
+	if !c.IsSet("min-free") {
+		return 0, nil
+	}
+
+	share, err := config.ParseMinFree(o.minFree)
+	if err != nil {
+		return 0, fmt.Errorf("--min-free: %w", err)
+	}
+	return share, nil
+}
+
+func defrag(ctx context.Context, c *cmdline.Call, o *defragOptions) error {
+	minFree, err := o.threshold(c)
+	if err != nil {
+		return err
+	}
+
+	m, err := o.members.Open(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer m.Client.Close()
 
-	if c.Would("defragment the members at %s, one at a time", strings.Join(m.Endpoints, ", ")) {
+	// Without a threshold, the sizes of the dbs do not matter, so a dry run needs no answer from the members.
+	if minFree == 0 && c.Would("defragment the members at %s, one at a time", strings.Join(m.Endpoints, ", ")) {
 		return nil
 	}
 
-	return membership.Defrag(ctx, membership.DefragOptions{
-		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(),
-		Progress: func(p membership.DefragProgress) { printDefrag(c, p) },
-		Observed: func(o *membership.Observation) { printAfterDefrag(c, o) },
-	})
+	var done []string
+	options := membership.DefragOptions{
+		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(), Free: minFree,
+		Progress: func(p membership.DefragProgress) {
+			printDefrag(c, p)
+			if p.Done {
+				done = append(done, p.Member)
+			}
+		},
+		Observed: func(o *membership.Observation) {
+			printSkipped(c, o, minFree, done)
+			if !c.DryRun {
+				printAfterDefrag(c, o)
+			}
+		},
+	}
+
+	if c.DryRun {
+		return printDefragPlan(ctx, c, options)
+	}
+	return membership.Defrag(ctx, options)
+}
+
+// printDefragPlan prints which members would be defragmented.
+func printDefragPlan(ctx context.Context, c *cmdline.Call, o membership.DefragOptions) error {
+	planned, err := membership.PlanDefrag(ctx, o)
+	if err != nil {
+		return err
+	}
+
+	var names []string
+	for _, m := range planned {
+		names = append(names, m.Label())
+	}
+	c.Would("defragment %s", cmp.Or(strings.Join(names, ", then "), "no member"))
+	return nil
+}
+
+// printSkipped names the voters that are below the threshold, except those that were just defragmented.
+func printSkipped(c *cmdline.Call, o *membership.Observation, minFree float64, done []string) {
+	for _, m := range o.Listed() {
+		isSkipped := !m.Learner && m.Status != nil && m.Status.FreesLittle(minFree)
+		if !isSkipped || slices.Contains(done, m.Label()) {
+			continue
+		}
+
+		size, free := m.Status.DBSize, m.Status.DBSize-m.Status.DBSizeInUse
+		limit := "1 MiB"
+		if float64(free) < minFree*float64(size) {
+			limit = fmt.Sprintf("%.4g%%", 100*minFree)
+		}
+		console.Printf(c.Stdout, "Skipping %s: less than %s of its db is free (%s of %s)\n",
+			m.Label(), limit, console.Size(free), console.Size(size))
+	}
 }
 
 // printAfterDefrag prints which failures the cluster survives, and what to run next.
@@ -97,18 +179,18 @@ func EtcdctlDefragCommand() *cli.Command {
 }
 
 func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
-	config, err := o.connection(ctx, c)
+	etcd, err := o.connection(ctx, c)
 	if err != nil {
 		return err
 	}
-	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
+	m := &option.Cluster{Client: option.ConnectMembers(etcd), Endpoints: etcd.Endpoints}
 	defer m.Client.Close()
 
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions()) // provides the member names
 	if err != nil {
 		return err
 	}
-	asked, failed := endpointsByID(ctx, m, config.CommandTimeout)
+	asked, failed := endpointsByID(ctx, m, etcd.CommandTimeout)
 	if len(asked) == 0 {
 		return failed
 	}
