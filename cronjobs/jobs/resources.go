@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
+	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -69,8 +70,13 @@ func (w *Worker) observeStoreDisk(ctx context.Context, s *configuredStore) statu
 	}
 
 	_, place, _ := kinds.Find(s.config.URL)
-	d, _ := callStore(ctx, store, func(context.Context, *call) (diskspace.Disk, error) { return diskspace.Of(place.Path) })
-	return diskStatus(d)
+	disk, _ := callStore(ctx, store, func(context.Context, *call) (status.Disk, error) {
+		d, err := diskspace.Of(place.Path)
+		disk := diskStatus(d)
+		disk.IsShared = mountpoint.IsShared(place.Path)
+		return disk, err
+	})
+	return disk
 }
 
 func diskStatus(d diskspace.Disk) status.Disk {

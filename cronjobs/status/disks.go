@@ -15,6 +15,7 @@ type Disk struct {
 	Size       int64 // free plus used space; 0 if unknown
 	Reserve    int64 // the part of Free that backups must leave for etcd
 	HasKubelet bool
+	IsShared   bool // known to be a network or cluster file system; set only for a store
 }
 
 // DiskState is a disk that a cluster depends on.

@@ -39,8 +39,8 @@ type Verdict struct {
 	// Causes groups the problems by their root cause, for display.
 	Causes []Cause
 
-	// Keeper is the host that has the newest backups in a directory of its own, if that is another host. The verdict then relies on
-	// that host's report. Otherwise, Keeper is empty.
+	// Keeper is set if all stores are local directories, and another host has the newest backups. It is the name of that host, on
+	// whose report the verdict relies.
 	Keeper string
 }
 
@@ -84,18 +84,17 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	j.checkDisks()
 	j.checkDaemonConfigs()
 	j.checkDaemonKeys()
-	if j.keeper == nil {
-		j.checkContents()
-	} else {
-		j.checkKeeper()
+
+	if j.keeper != nil {
+		j.Cluster = c.withoutDirectoriesOf(j.keeper)
 	}
+	j.checkContents()
+	j.checkKeeper()
 
 	j.checkQuotas()
 	j.checkCertificates()
 	j.checkActiveDaemon()
-	if j.keeper == nil {
-		j.checkJobs()
-	}
+	j.checkJobs()
 	j.checkDaemons()
 
 	causes := j.causes()
@@ -105,13 +104,13 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	slices.SortStableFunc(j.reasons, func(a, b Reason) int { return cmp.Compare(b.Level, a.Level) })
 
 	v := Verdict{Reasons: j.reasons, Causes: causes}
-	if j.keeper != nil {
+	if j.reliesOnKeeper() {
 		v.Keeper = j.keeper.place()
 	}
 
 	if len(v.Reasons) == 0 {
 		v.Headline = j.safeHeadline()
-		if lacks := c.missingHostKeys(); lacks != "" && j.keeper == nil {
+		if lacks := j.missingHostKeys(); lacks != "" {
 			v.Headline += "; the newest backup lacks " + lacks
 		}
 		return v

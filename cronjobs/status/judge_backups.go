@@ -290,7 +290,7 @@ func (j *judgement) checkStores() {
 		}
 
 		othersAreCurrent := latest != nil && !j.isOverdueInAllStores() && !j.Unsaved()
-		if othersAreCurrent && j.keeper == nil && j.BackupOverdue(s, j.now) {
+		if othersAreCurrent && j.BackupOverdue(s, j.now) {
 			j.add(Danger, j.manualRunHint(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)
 			j.setTopic(finding.StoreBehind, s.Name)
 		}
@@ -352,7 +352,7 @@ func (j *judgement) damagedBackupIDs() []string {
 
 // safeHeadline returns the headline for a cluster that has no problems.
 func (j *judgement) safeHeadline() string {
-	if j.keeper != nil {
+	if j.reliesOnKeeper() {
 		return j.keeper.place() + " has the newest backups in its own directory and reports no problem, " + j.tolerance()
 	}
 	if job := j.Foreign(); job != nil {

@@ -12,12 +12,12 @@ import (
 
 // BackupReport is the active daemon's judgement of its stores and jobs. The zero value means that there is no report.
 type BackupReport struct {
-	Newest string // ID of the newest backup in the daemon's directory stores
+	Newest string // ID of the newest backup in the daemon's local directories
 	Level  Level  // of the worst problem of the backups, the captured changes and the jobs
 }
 
 // BackupReport returns the report that this daemon publishes. Only the active daemon has a report, and only if it has a
-// backup in a directory and daemons run on other hosts. Each change of the report costs a write to etcd.
+// backup in a local directory and daemons run on other hosts. Each change of the report costs a write to etcd.
 func (c *Cluster) BackupReport(now time.Time) BackupReport {
 	directories := Cluster{Observation: Observation{Stores: c.directories()}}
 	newest := directories.Latest(Failed)
@@ -41,10 +41,13 @@ func (c *Cluster) BackupReport(now time.Time) BackupReport {
 // hasSeveralHosts reports whether daemons may run on more than one host.
 func (c *Cluster) hasSeveralHosts() bool { return len(c.Daemons) > 1 && c.Daemons.OnlyHost() == "" }
 
-// directories returns the stores that are known to be directories.
+// directories returns the stores that are local directories.
 func (c *Cluster) directories() []Store {
-	return slices.DeleteFunc(slices.Clone(c.Stores), func(s Store) bool { return s.Disk == Disk{} })
+	return slices.DeleteFunc(slices.Clone(c.Stores), func(s Store) bool { return !s.isLocal() })
 }
+
+// isLocal reports whether the store is a directory that is not known to be shared with other hosts.
+func (s *Store) isLocal() bool { return s.Disk != Disk{} && !s.Disk.IsShared }
 
 // findKeeper returns the active daemon if it keeps backups in a directory that this host does not share. Otherwise, or
 // without a current report of that daemon, it returns nil.
@@ -56,33 +59,46 @@ func (c *Cluster) findKeeper(now time.Time) *Daemon {
 	active := &c.Daemons[i]
 
 	isOnThisHost := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Local && m.ID == fmt.Sprintf("%x", active.Member) })
-	lacksNewest := func(s Store) bool {
-		return s.Err == "" && !slices.ContainsFunc(s.Backups, func(b Backup) bool { return b.ID == active.Backups.Newest })
-	}
-	if isOnThisHost || !slices.ContainsFunc(c.directories(), lacksNewest) {
+	if isOnThisHost || !slices.ContainsFunc(c.Stores, active.hasOtherDirectory) {
 		return nil
 	}
 	return active
 }
 
-// checkKeeper replaces checkContents and checkJobs on a host that does not have the newest backups. It adds the keeper's
-// judgement, and the problems that would prevent this host from taking over.
+// hasOtherDirectory reports whether s, a store as this host sees it, is another directory on the daemon's host.
+func (d *Daemon) hasOtherDirectory(s Store) bool {
+	hasNewest := slices.ContainsFunc(s.Backups, func(b Backup) bool { return b.ID == d.Backups.Newest })
+	return s.isLocal() && s.Err == "" && !hasNewest
+}
+
+// withoutDirectoriesOf returns the cluster without the stores whose current contents only the keeper sees.
+func (c *Cluster) withoutDirectoriesOf(keeper *Daemon) *Cluster {
+	rest := *c
+	rest.Stores = slices.DeleteFunc(slices.Clone(c.Stores), keeper.hasOtherDirectory)
+
+	isLeftOut := func(s Store) bool { return s.Name == c.Restore.Store && keeper.hasOtherDirectory(s) }
+	if len(rest.Stores) == 0 || slices.ContainsFunc(c.Stores, isLeftOut) {
+		rest.Restore = Restore{}
+	}
+	if len(rest.Stores) == 0 { // the stores also hold the records of the jobs
+		rest.Jobs = nil
+	}
+	return &rest
+}
+
+// reliesOnKeeper reports whether the keeper's report is all that this host knows of the backups.
+func (j *judgement) reliesOnKeeper() bool { return j.keeper != nil && len(j.Stores) == 0 }
+
+// checkKeeper adds a reason if the keeper reports a problem.
 func (j *judgement) checkKeeper() {
-	if level := j.keeper.Backups.Level; level > Safe {
-		host := j.keeper.place()
-		hint := "only " + host + " has the newest backups in its directory; for details, run there: etcdha status"
-		j.add(level, hint, "%s reports a problem with its backups or jobs", host)
-		j.setNotYet()
+	if j.keeper == nil || j.keeper.Backups.Level == Safe {
+		return
 	}
 
-	isFromDirectory := slices.ContainsFunc(j.directories(), func(s Store) bool { return s.Name == j.Restore.Store })
-	switch {
-	case j.KeyErr != "":
-		j.addKeyError()
-	case j.Restore.Unopened && !isFromDirectory: // a directory may have only backups from before a change of keys
-		j.addUnopened()
-	}
-	j.checkStores()
+	host := j.keeper.place()
+	hint := host + " has a store that this host does not see; for details, run there: etcdha status"
+	j.add(j.keeper.Backups.Level, hint, "%s reports a problem with its backups or jobs", host)
+	j.setNotYet()
 }
 
 // otherHostHint returns a hint that the newest backups may be on the active daemon's host, for when that daemon has no report.

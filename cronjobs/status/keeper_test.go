@@ -53,7 +53,12 @@ func TestStandbyAgreesWithTheActiveDaemon(t *testing.T) {
 			addSecond(&active)
 
 			want := status.Judge(active, statustest.Now)
-			got := status.Judge(standbyOf(active), statustest.Now)
+			standby := standbyOf(active)
+			got := status.Judge(standby, statustest.Now)
+			standby.Stores = standby.Stores[1:]
+			if alone := status.Judge(standby, statustest.Now); alone.Level != want.Level || alone.Keeper != "cp2" {
+				t.Errorf("%s and %s: without a bucket, %q says %s, want %s from cp2", first, second, alone.Keeper, alone.Level, want.Level)
+			}
 
 			if got.Level != want.Level {
 				t.Errorf("%s and %s: the standby says %s (%s), want %s (%s)", first, second, got.Level, got.Headline, want.Level, want.Headline)
@@ -80,6 +85,8 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 			},
 			[]string{"1 backup was found damaged"},
 		},
+		"a network share":          {func(c *status.Cluster) { c.Stores[1].Disk.IsShared = true }, []string{behind}},
+		"damage in the bucket":     {func(c *status.Cluster) { c.Stores[0].Backups[0].Rung = status.Failed }, []string{"1 backup was found damaged"}},
 		"a bucket":                 {func(c *status.Cluster) { c.Stores[1].Disk = status.Disk{} }, []string{behind}},
 		"no report":                {func(c *status.Cluster) { c.Daemons[1].Backups = status.BackupReport{} }, []string{behind}},
 		"another daemon is active": {func(c *status.Cluster) { c.Active = "cp1" }, []string{behind}},
@@ -95,7 +102,7 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 			[]string{"this host's keys cannot decrypt the newest backup, b in the store s3"},
 		},
 		"it cannot decrypt its old backups": {func(c *status.Cluster) { c.Restore = status.Restore{Store: "local", Unopened: true} }, nil},
-		"it cannot read the bucket":         {func(c *status.Cluster) { c.Stores[0].Err = "denied" }, []string{"the store s3 cannot be read"}},
+		"it cannot read the bucket":         {func(c *status.Cluster) { c.Stores[0].Err = "denied" }, []string{"no store can be read (s3)"}},
 	} {
 		c := standbyOf(activeOnSecondHost())
 		test.change(&c)
@@ -114,9 +121,10 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 // Each change of a report costs a write to etcd.
 func TestNoReportWithoutAReader(t *testing.T) {
 	for name, change := range map[string]func(*status.Cluster){
-		"a standby":    func(c *status.Cluster) { c.Here = false },
-		"one host":     func(c *status.Cluster) { c.Daemons = c.Daemons[1:] },
-		"only buckets": func(c *status.Cluster) { c.Stores[1].Disk = status.Disk{} },
+		"a standby":       func(c *status.Cluster) { c.Here = false },
+		"one host":        func(c *status.Cluster) { c.Daemons = c.Daemons[1:] },
+		"a network share": func(c *status.Cluster) { c.Stores[1].Disk.IsShared = true },
+		"only buckets":    func(c *status.Cluster) { c.Stores[1].Disk = status.Disk{} },
 	} {
 		c := activeOnSecondHost()
 		change(&c)

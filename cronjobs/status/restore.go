@@ -56,7 +56,8 @@ func (j *judgement) checkRestore() {
 	r := &j.Restore
 	switch {
 	case j.KeyErr != "":
-		j.addKeyError()
+		j.add(Danger, KeyHint, "%s cannot verify or restore any backup: %s", j.host(), j.KeyErr)
+		j.setBrief(j.host() + " cannot verify or restore any backup")
 	case r.Unknown:
 		j.addWithError(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
@@ -73,21 +74,12 @@ func (j *judgement) checkRestore() {
 		j.setBrief("a restore would use another cluster's backup")
 		return
 	case r.Unopened:
-		j.addUnopened()
+		j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
+			"%s's keys cannot decrypt the newest backup, %s in the store %s", j.host(), r.Backup.ID, r.Store)
+		j.setBrief(j.host() + "'s keys cannot decrypt the newest backup")
 	}
 
 	j.checkRecoveryKey()
-}
-
-func (j *judgement) addKeyError() {
-	j.add(Danger, KeyHint, "%s cannot verify or restore any backup: %s", j.host(), j.KeyErr)
-	j.setBrief(j.host() + " cannot verify or restore any backup")
-}
-
-func (j *judgement) addUnopened() {
-	j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
-		"%s's keys cannot decrypt the newest backup, %s in the store %s", j.host(), j.Restore.Backup.ID, j.Restore.Store)
-	j.setBrief(j.host() + "'s keys cannot decrypt the newest backup")
 }
 
 // checkRecoveryKey adds a reason if new backups could not be decrypted after the loss of all hosts.
