@@ -26,7 +26,8 @@ type hostCopy struct {
 	// [hostCopy.compare] checks the copy against them.
 	proof []byte
 
-	checksum io.Writer // see [save.startChecksum]
+	checksum    io.Writer // see [save.startChecksum]
+	skipsDigest bool      // the copy gets a checksum, but no SHA-256
 }
 
 const (
@@ -79,6 +80,7 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 	c.size = size + dbfile.DigestSize
 	c.file = spool.hashingWriter(hashCtx, c.size)
 	c.file.Tee = c.checksum
+	c.file.OnlyTee = c.skipsDigest
 
 	var copied atomic.Int64
 	pace := time.AfterFunc(paceCheck, func() {

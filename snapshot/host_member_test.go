@@ -45,8 +45,10 @@ const largeValues = 4 // of 1 MiB
 
 // newHostMember starts member 1. It reports a db size of 16 MiB, as a copy requires. A real size of a quarter
 // is enough to keep it from sending everything at once.
-func newHostMember(t testing.TB) *hostMember {
-	e := newKubernetes(t)
+func newHostMember(t testing.TB) *hostMember { return newHostMemberOf(t, newKubernetes(t)) }
+
+// newHostMemberOf is like newHostMember, and adds the large values to e.
+func newHostMemberOf(t testing.TB, e *etcd) *hostMember {
 	for i := range largeValues {
 		e.Put(fmt.Sprintf("/registry/configmaps/default/large-%d", i), strings.Repeat("k8s", 1<<20/3))
 	}

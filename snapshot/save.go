@@ -132,6 +132,9 @@ type Stored struct {
 // The destinations (each store, File and Out) fail independently. After a partial failure, Save returns both the error
 // and a Saved that lists the successes. If all destinations fail, the Saved is nil.
 //
+// If a tenth or more of the db is free pages, the backups have zeros in these pages, and therefore another digest than the member's
+// stream. That does not apply to an emergency backup, or if File or Out is set.
+//
 // On a disk that holds etcd's data, some space is reserved for etcd. Only an emergency backup or a small spool may use
 // this space.
 func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
@@ -234,15 +237,11 @@ func (s *save) cleanUp() {
 	}
 }
 
-// stream receives the snapshot and verifies it.
-func (s *save) stream(ctx context.Context) error {
-	var err error
+// receive fills the spool from the member's snapshot stream, and checks the stream's digest.
+func (s *save) receive(ctx context.Context) (err error) {
 	to := io.MultiWriter(s.startChecksum(), s.spool)
 	s.received, err = receive(ctx, s.Member, to, s.StallTimeout, s.Progress)
-	if err != nil {
-		return err
-	}
-	return s.verify(ctx)
+	return err
 }
 
 // verify checks the snapshot in the spool, and compares it with the live member.

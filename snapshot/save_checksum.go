@@ -33,10 +33,11 @@ func (s *save) newChecksumCheck() checksumCheck {
 	return checksumCheck{Digest: xxhash.New(), want: s.checksum.Sum64()}
 }
 
+const changedSpoolHint = "the data changed before it was uploaded: check the memory of this host, and the disk with its temporary files"
+
 func (c checksumCheck) check() error {
 	if c.Sum64() != c.want {
-		return fail.WithHint(fail.Verificationf("the decoded data differs from the snapshot that was taken"),
-			"the data changed before it was uploaded: check the memory of this host, and the disk with its temporary files")
+		return fail.WithHint(fail.Verificationf("the decoded data differs from the snapshot that was taken"), "%s", changedSpoolHint)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	}
 	from := s.Member.onHost
 	if from == nil {
-		return s.upload(ctx, s.stream)
+		return s.takeStream(ctx)
 	}
 
 	s.Log.Info("copying the db file from this host", "member", s.Member.String(), "file", from.DB)
@@ -35,13 +35,30 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	if err := s.Member.reconnect(ctx); err != nil {
 		return nil, err
 	}
-	return s.upload(ctx, s.stream)
+	return s.takeStream(ctx)
+}
+
+// takeStream receives the snapshot from the member. The uploads begin at once, unless they have to know the free pages.
+func (s *save) takeStream(ctx context.Context) (*sync.WaitGroup, error) {
+	if s.zeroesFreePages() {
+		if err := s.receive(ctx); err != nil {
+			return nil, err
+		}
+		return s.uploadZeroed(ctx, s.verify)
+	}
+
+	return s.upload(ctx, func(ctx context.Context) error {
+		if err := s.receive(ctx); err != nil {
+			return err
+		}
+		return s.verify(ctx)
+	})
 }
 
 // takeCopy copies the member's db file to the spool, and starts the uploads only when the copy is complete. Uploads that
 // ran during the copying would slow it down. The copying must be fast, because writes to etcd may be blocked until it ends.
 func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
-	c := &hostCopy{checksum: s.startChecksum()}
+	c := &hostCopy{checksum: s.startChecksum(), skipsDigest: s.zeroesFreePages()}
 	defer c.stop()
 	if err := c.fill(ctx, s.Member, s.spool, min(s.StallTimeout, copyStall), s.Progress); err != nil {
 		return nil, err
@@ -56,21 +73,30 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 		s.LiveHash = LiveOn
 	}
 
-	return s.upload(ctx, func(ctx context.Context) error {
-		// The SHA-256 of the copied db file may still be computed in the background. s.verify does not need that hash, so
-		// it can already run.
+	verify := func(ctx context.Context) error {
 		if err := s.verify(ctx); err != nil {
 			return err
 		}
-		if err := c.appendTrailer(); err != nil {
-			return s.spool.explain(err)
-		}
-
 		if leaderless && s.live.verdict != Match {
 			return fmt.Errorf("cannot confirm that the db file copied from disk belongs to the member being backed up: %s", s.live.detail)
 		}
 
 		s.verified.Checks[0].Detail = "SHA-256 was computed from the copy of the db file" // the member has sent no trailer
 		return c.compare(s.spool, s.verified)
+	}
+	if c.skipsDigest {
+		if _, err := c.file.Digest(); err != nil { // waits for the checksum
+			return nil, err
+		}
+		return s.uploadZeroed(ctx, verify)
+	}
+
+	return s.upload(ctx, func(ctx context.Context) error {
+		// The SHA-256 of the copied db file may still be computed in the background. verify does not need that hash, so
+		// it can already run.
+		if err := verify(ctx); err != nil {
+			return err
+		}
+		return s.spool.explain(c.appendTrailer())
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -31,6 +32,8 @@ type Spool struct {
 	output   *atomicfile.File // the output file that backs the spool; nil for a temporary spool
 	flushing sync.WaitGroup   // tracks the goroutines of startFlush
 	flushErr [2]error         // errors of the two goroutines that run Spool.flush and Spool.drain
+
+	zeroed atomic.Pointer[dbfile.Report] // see zeroFreePages; nil if readers get the file's own bytes
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced to wake waiting readers
@@ -112,6 +115,24 @@ func (s *Spool) hashingWriter(ctx context.Context, size int64) *dbcopy.File {
 	return file
 }
 
+// zeroFreePages makes [Spool.ReadAt] and [Spool.Follow] return zeros for the free pages of the db in the spool. The file keeps these
+// pages, because overwriting them would load the disk. The digest trailer no longer matches, so it is removed.
+func (s *Spool) zeroFreePages(db *dbfile.Report) error {
+	s.zeroed.Store(db)
+	return s.truncate(db.TotalSize)
+}
+
+// truncate shortens the spool to size bytes.
+func (s *Spool) truncate(size int64) error {
+	if err := s.f.Truncate(size); err != nil {
+		return err
+	}
+
+	s.update(func() { s.size = size })
+	_, err := s.f.Seek(size, io.SeekStart)
+	return err
+}
+
 // remaining returns how many bytes the spool needs to reach size, or 0 if the spool has ended.
 func (s *Spool) remaining(size int64) int64 {
 	s.mu.Lock()
@@ -137,12 +158,11 @@ func (s *Spool) reset() error {
 		return err
 	}
 
-	if err := s.f.Truncate(0); err != nil {
+	if err := s.truncate(0); err != nil {
 		return err
 	}
-	_, err := s.f.Seek(0, io.SeekStart)
+	s.zeroed.Store(nil)
 	s.update(func() {
-		s.size = 0
 		s.ended = false
 		s.err = nil
 	})
@@ -150,7 +170,7 @@ func (s *Spool) reset() error {
 	if s.output != nil {
 		s.startFlush()
 	}
-	return err
+	return nil
 }
 
 var errReset = errors.New("the spool was emptied")
@@ -179,7 +199,13 @@ func (s *Spool) update(change func()) {
 }
 
 // ReadAt implements [io.ReaderAt].
-func (s *Spool) ReadAt(p []byte, off int64) (int, error) { return s.f.ReadAt(p, off) }
+func (s *Spool) ReadAt(p []byte, off int64) (int, error) {
+	n, err := s.f.ReadAt(p, off)
+	if db := s.zeroed.Load(); db != nil {
+		db.ZeroFreePages(p[:n], off)
+	}
+	return n, err
+}
 
 // SyscallConn implements [syscall.Conn], so that the kernel can copy from the spool.
 func (s *Spool) SyscallConn() (syscall.RawConn, error) { return s.f.SyscallConn() }
@@ -243,7 +269,7 @@ func (f *follower) Read(p []byte) (int, error) {
 		return 0, err
 	}
 
-	n, err := f.spool.f.ReadAt(p[:min(int64(len(p)), f.spool.Size()-f.off)], f.off)
+	n, err := f.spool.ReadAt(p[:min(int64(len(p)), f.spool.Size()-f.off)], f.off)
 	f.off += int64(n)
 	return n, err
 }

@@ -20,6 +20,9 @@ type File struct {
 	// Tee receives exactly the bytes that are hashed, until [File.Digest] returns. Set Tee before the first write.
 	Tee io.Writer
 
+	// OnlyTee omits the SHA-256, so that the result of [File.Digest] is meaningless. Set OnlyTee before the first write.
+	OnlyTee bool
+
 	f      *os.File
 	size   int64
 	onGrow func(size int64)
@@ -95,7 +98,11 @@ func (f *File) hash(ctx context.Context, dbSize int64) error {
 			continue
 		}
 
-		if err := copyThrough(buffer[:n], io.MultiWriter(sum, f.Tee), f.f, off); err != nil {
+		to := f.Tee
+		if !f.OnlyTee {
+			to = io.MultiWriter(sum, f.Tee)
+		}
+		if err := copyThrough(buffer[:n], to, f.f, off); err != nil {
 			return err
 		}
 		off += n

@@ -12,3 +12,17 @@ func Transaction(r io.ReaderAt) (uint64, error) {
 
 // InUse reports whether a page holds data. The content of unused pages is meaningless.
 func (r *Report) InUse(page int64) bool { return r.reached.has(pageID(page)) }
+
+// ZeroFreePages overwrites with zeros the bytes of p that belong to free pages. p holds bytes of the inspected file, starting at
+// offset off. The meta pages, a stored freelist, and everything after the last page stay as they are.
+func (r *Report) ZeroFreePages(p []byte, off int64) {
+	end := min(off+int64(len(p)), r.TotalSize)
+
+	for page := max(off/r.PageSize, 2); page*r.PageSize < end; page++ {
+		if !r.InUse(page) {
+			from := max(page*r.PageSize, off)
+			to := min((page+1)*r.PageSize, end)
+			clear(p[from-off : to-off])
+		}
+	}
+}

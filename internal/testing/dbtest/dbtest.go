@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/pkg/v3/traceutil"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/lease"
@@ -37,15 +38,23 @@ func New(t testing.TB) *DB {
 
 // Open opens the db file at path, as the start of a member does, until Close.
 func Open(path string, config mvcc.StoreConfig) *DB {
-	be := openBackend(path)
+	return open(path, openBackend(path, bolt.FreelistArrayType), config)
+}
+
+// OpenWithFreelist is like [Open], with a kind of freelist. That decides which free pages are used first.
+func OpenWithFreelist(path string, freelist bolt.FreelistType) *DB {
+	return open(path, openBackend(path, freelist), mvcc.StoreConfig{})
+}
+
+func open(path string, be backend.Backend, config mvcc.StoreConfig) *DB {
 	le := lease.NewLessor(zap.NewNop(), be, membership.NewCluster(nil), lease.LessorConfig{MinLeaseTTL: 1})
 	return &DB{path, be, le, mvcc.NewStore(zap.NewNop(), be, le, config)}
 }
 
-func openBackend(path string) backend.Backend {
+func openBackend(path string, freelist bolt.FreelistType) backend.Backend {
 	return backend.New(backend.BackendConfig{
 		Path: path, BatchInterval: time.Hour, BatchLimit: 10000, // tests commit explicitly
-		MmapSize: 64 << 20, Logger: zap.NewNop(), UnsafeNoFsync: true,
+		MmapSize: 64 << 20, Logger: zap.NewNop(), UnsafeNoFsync: true, BackendFreelistType: freelist,
 	})
 }
 
@@ -116,7 +125,7 @@ func Write(be backend.Backend, change func(backend.UnsafeReadWriter)) {
 func Alter(t testing.TB, snapshot []byte, change func(backend.Backend)) []byte {
 	path := filepath.Join(t.TempDir(), "db")
 	must(os.WriteFile(path, Unseal(snapshot), 0o600))
-	be := openBackend(path)
+	be := openBackend(path, bolt.FreelistArrayType)
 	defer func() { must(be.Close()) }()
 	change(be)
 	return stream(be)
