@@ -15,9 +15,10 @@ import (
 
 // shape describes a data set.
 type shape struct {
-	keys      int    // live keys
-	valueSize int    // bytes of each value
-	group     string // API group in the keys, with a slash; "" for the core group
+	keys       int    // live keys
+	valueSize  int    // bytes of each value
+	overwrites int    // of random keys before the compaction, which leaves their pages free
+	group      string // API group in the keys, with a slash; "" for the core group
 
 	size int64 // of its snapshot in bytes, when there is one
 }
@@ -26,7 +27,9 @@ type shape struct {
 const recordOverhead = 512
 
 // estimate returns about how many bytes the db will have.
-func (s shape) estimate() int64 { return int64(s.keys) * int64(s.valueSize+recordOverhead) }
+func (s shape) estimate() int64 {
+	return int64(s.keys+s.overwrites) * int64(s.valueSize+recordOverhead)
+}
 
 // sharePart is the part of the live keys that is also written again or deleted, before and after a compaction.
 // A used cluster has such a history.
@@ -54,6 +57,11 @@ func (s shape) write(ctx context.Context, file string) error {
 		}
 	}
 	put(0, live+2*share, 0)
+	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // data, not a secret
+	for n := range s.overwrites {
+		i := random.IntN(live)
+		put(i, i+1, uint64(3+n))
+	}
 	put(0, share/2*2, 1)
 	remove(live, live+share)
 	compacted, err := kv.Compact(traceutil.TODO(), kv.Rev())
@@ -69,7 +77,7 @@ func (s shape) write(ctx context.Context, file string) error {
 	return ctx.Err()
 }
 
-// lastValue returns the value that write leaves in live key i.
+// lastValue returns the value that write leaves in live key i, if there are no overwrites.
 func (s shape) lastValue(i int) []byte {
 	switch half := s.keys / sharePart / 2; {
 	case i < half:

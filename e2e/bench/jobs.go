@@ -14,6 +14,7 @@ type job struct {
 	steps []pipeline // one after the other
 	env   []string   // beside that of every command
 	clear []string   // files that it makes
+	store string     // the directory whose size is measured afterwards, or ""
 
 	besideWriter bool // a client writes meanwhile
 
@@ -54,7 +55,7 @@ type tools struct {
 	snapshot                        string   // the input of the jobs without a member
 	recipient                       string   // of encrypted backups
 	identity                        string   // file that opens them
-	gateway                         *gateway // runs only in measureBackup
+	gateway                         *gateway // runs only in measureBackup and measureFreePages
 }
 
 func newTools(o *options, dir string) (*tools, error) {
@@ -109,6 +110,15 @@ func (t *tools) etcdctlSave(m *member, file string) pipeline {
 	return pipeline{append([]string{t.etcdctl, "snapshot", "save", file}, m.connectionFlags()...)}
 }
 
+// stockUpload compresses and encrypts a file, and uploads it below the prefix "piped".
+func (t *tools) stockUpload(file string) pipeline {
+	return pipeline{
+		{"zstd", "-1", "-c", file},
+		{"age", "-r", t.recipient},
+		{t.s5cmd, "pipe", "s3://" + bucket + "/piped/db.zst.age"},
+	}
+}
+
 func copyAndSync(from, to string) []pipeline {
 	return []pipeline{{{"cp", from, to}}, {{"sync", to}}}
 }
@@ -133,15 +143,7 @@ func (t *tools) besideMember(m *member) []job {
 		{name: etcdutlStatus, steps: []pipeline{{{t.etcdutl, "snapshot", "status", t.snapshot}}}},
 		{name: etcdhaVerify, steps: []pipeline{{{t.etcdha, "snapshot", "verify", t.snapshot}}}},
 		{name: zstdFile, steps: []pipeline{{{"zstd", "-q", "-1", t.snapshot, "-o", zst}}}, clear: []string{zst}},
-		{
-			name: zstdAgeS5cmd,
-			steps: []pipeline{{
-				{"zstd", "-1", "-c", t.snapshot},
-				{"age", "-r", t.recipient},
-				{t.s5cmd, "pipe", "s3://" + bucket + "/piped/db.zst.age"},
-			}},
-			env: t.gateway.env(), clear: []string{t.gateway.path("piped")},
-		},
+		{name: zstdAgeS5cmd, steps: []pipeline{t.stockUpload(t.snapshot)}, env: t.gateway.env(), clear: []string{t.gateway.path("piped")}},
 		{name: etcdhaHostWriter, steps: t.save(m, "host", ours), clear: []string{ours}, besideWriter: true},
 		{name: etcdctlSaveWriter, steps: []pipeline{t.etcdctlSave(m, theirs)}, clear: []string{theirs}, besideWriter: true},
 		{name: hashFile, steps: []pipeline{{{"openssl", "sha256", t.snapshot}}}},

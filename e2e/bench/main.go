@@ -74,6 +74,8 @@ type options struct {
 	dir    string        // parent of the working directory
 	bin    string        // where make puts programs
 
+	baseline string // another build of etcdha, or ""
+
 	started   time.Time
 	canRunLab bool
 }
@@ -86,9 +88,10 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
-	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status, bill, service, outage or members")
+	flags.StringVar(&o.only, "only", "", "measure only this part: backup, free-pages, replay, capture, salvage, status, bill, service, outage or members")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
+	flags.StringVar(&o.baseline, "baseline", "", "another build of etcdha, with which the part free-pages compares this one")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
@@ -137,7 +140,8 @@ var (
 	outagePart  = part{"outage", (*tools).measureOutage}
 	membersPart = part{"members", (*tools).measureMembers}
 	parts       = []part{
-		backupPart, {"replay", (*tools).measureReplay}, {"capture", (*tools).measureCapture}, {"salvage", (*tools).measureSalvage},
+		backupPart, {"free-pages", (*tools).measureFreePages},
+		{"replay", (*tools).measureReplay}, {"capture", (*tools).measureCapture}, {"salvage", (*tools).measureSalvage},
 		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, {"service", (*tools).measureService},
 		outagePart, membersPart,
 	}

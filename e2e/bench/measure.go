@@ -18,6 +18,7 @@ type usage struct {
 	wall     time.Duration
 	cpu      time.Duration // of its own processes
 	anon     int64         // peak of anonymous memory in bytes; 0 if the system does not report it
+	stored   int64         // bytes in the store of the job
 	member   time.Duration // CPU time of the member
 	lostPuts float64       // that a writer would have made without the job
 	slowest  time.Duration // of the puts of that writer

@@ -139,6 +139,9 @@ func (t *tools) run(ctx context.Context, m *member, j job) (used usage, err erro
 	if w != nil {
 		used.lostPuts, used.slowest = w.lost(), time.Duration(w.slowest.Load())
 	}
+	if j.store != "" {
+		used.stored, err = sizeOf(j.store)
+	}
 	if j.name == etcdhaRehearse {
 		used.etcds, err = timeOfEtcds(used.output)
 	}
