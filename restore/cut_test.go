@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -57,11 +58,11 @@ func (l *life) step() {
 	switch n := l.rng.IntN(20); {
 	case n < 2:
 		id := lease.LeaseID(l.rng.Int64N(1<<62) + 1)
-		must1(l.Lessor.Grant(id, 3600))
+		must.Get(l.Lessor.Grant(id, 3600))
 		l.leases = append(l.leases, id)
 	case n < 4 && len(l.leases) > 0:
 		i := l.rng.IntN(len(l.leases))
-		must(l.Lessor.Revoke(l.leases[i])) // deletes its keys, as an expiry does
+		must.Do(l.Lessor.Revoke(l.leases[i])) // deletes its keys, as an expiry does
 		l.leases = append(l.leases[:i], l.leases[i+1:]...)
 	case n < 5:
 		l.KV.DeleteRange([]byte("/registry/pods/0"), l.key())
@@ -89,7 +90,7 @@ func (l *life) lease() lease.LeaseID {
 func (l *life) answer(rev int64) answer {
 	var a answer
 	a.hash, _, _ = l.KV.HashStorage().HashByRev(rev)
-	r := must1(l.KV.Range(context.Background(), []byte{0}, []byte{}, mvcc.RangeOptions{Rev: rev}))
+	r := must.Get(l.KV.Range(context.Background(), []byte{0}, []byte{}, mvcc.RangeOptions{Rev: rev}))
 	for _, kv := range r.KVs {
 		a.content += kv.String() + "\n"
 	}
@@ -115,7 +116,7 @@ func TestEveryRevisionOfTheHistory(t *testing.T) {
 				for range 30 {
 					l.KV.Put(l.key(), []byte("one more"), l.lease())
 				}
-				must1(l.KV.Compact(traceutil.TODO(), l.KV.Rev()-20))
+				must.Get(l.KV.Compact(traceutil.TODO(), l.KV.Rev()-20))
 			}
 			snap, newest := l.Snapshot(), l.KV.Rev()
 			content := contentOf(t, snap)
@@ -147,7 +148,7 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 		t.Fatalf("revision %d: %v", rev, err)
 	}
 	path := filepath.Join(t.TempDir(), "db")
-	must(os.WriteFile(path, dbtest.Unseal(out.Bytes()), 0o600))
+	must.Do(os.WriteFile(path, dbtest.Unseal(out.Bytes()), 0o600))
 	again := openLife(t, path, l.rng, time.Nanosecond)
 	defer again.Close()
 	if again.KV.Rev() != rev || report.CurrentRevision() != rev {
@@ -165,7 +166,7 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 			t.Errorf("revision %d has hash %+v, the live member had %+v", rev, got.hash, live.hash)
 		}
 	}
-	for _, kv := range must1(again.KV.Range(context.Background(), []byte{0}, []byte{}, mvcc.RangeOptions{})).KVs {
+	for _, kv := range must.Get(again.KV.Range(context.Background(), []byte{0}, []byte{}, mvcc.RangeOptions{})).KVs {
 		if kv.Lease != 0 && again.Lessor.Lookup(lease.LeaseID(kv.Lease)) == nil {
 			t.Errorf("revision %d: %s will never expire", rev, kv.Key)
 		}
@@ -175,7 +176,7 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 
 func contentOf(t testing.TB, snap []byte) *dbfile.Content {
 	t.Helper()
-	return must1(must1(dbfile.Open(bytes.NewReader(snap), int64(len(snap)))).Content(t.Context()))
+	return must.Get(must.Get(dbfile.Open(bytes.NewReader(snap), int64(len(snap)))).Content(t.Context()))
 }
 
 // A restore at a revision is the same on each host, and another cluster than at another revision.

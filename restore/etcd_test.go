@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
 
@@ -28,7 +29,7 @@ func newSnapshot(t testing.TB) []byte { return newSnapshotOf(t, "last") }
 // newSnapshotOf is newSnapshot with another last value.
 func newSnapshotOf(t testing.TB, last string) []byte {
 	m := dbtest.New(t)
-	must1(m.Lessor.Grant(0x17, 3600))
+	must.Get(m.Lessor.Grant(0x17, 3600))
 	m.KV.Put([]byte("/registry/pods/a"), []byte("one"), 0x17)
 	m.KV.Put([]byte("/registry/pods/a"), []byte("two"), 0x17)
 	m.Put("/registry/pods/b", "gone")
@@ -110,15 +111,4 @@ func mustRestore(t testing.TB, snap []byte, o restore.Options) *restore.Result {
 		t.Fatal(err)
 	}
 	return result
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must1[T any](v T, err error) T {
-	must(err)
-	return v
 }

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
 
@@ -22,7 +23,7 @@ import (
 func etcdutl(t testing.TB, snap []byte, o restore.Options) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "snapshot.db")
-	must(os.WriteFile(path, snap, 0o600))
+	must.Do(os.WriteFile(path, snap, 0o600))
 	err := snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
 		SnapshotPath: path, Name: o.Name, OutputDataDir: o.DataDir, OutputWALDir: o.WALDir,
 		PeerURLs: o.PeerURLs, InitialCluster: o.InitialCluster, InitialClusterToken: o.Token,
@@ -85,14 +86,14 @@ func snapDir(o restore.Options) string { return filepath.Join(o.DataDir, "member
 // wantSameFiles compares the WAL and the raft snapshot.
 func wantSameFiles(t testing.TB, ours, theirs restore.Options) {
 	t.Helper()
-	for _, file := range must1(filepath.Glob(filepath.Join(walDir(ours), "*"))) {
+	for _, file := range must.Get(filepath.Glob(filepath.Join(walDir(ours), "*"))) {
 		other := filepath.Join(walDir(theirs), filepath.Base(file))
-		if !bytes.Equal(must1(os.ReadFile(file)), must1(os.ReadFile(other))) {
+		if !bytes.Equal(must.Get(os.ReadFile(file)), must.Get(os.ReadFile(other))) {
 			t.Errorf("%s is not etcdutl's", filepath.Base(file))
 		}
 	}
-	our := must1(snap.New(zap.NewNop(), snapDir(ours)).Load())
-	their := must1(snap.New(zap.NewNop(), snapDir(theirs)).Load())
+	our := must.Get(snap.New(zap.NewNop(), snapDir(ours)).Load())
+	their := must.Get(snap.New(zap.NewNop(), snapDir(theirs)).Load())
 	// etcdutl writes several members in the order of a Go map.
 	if ours.InitialCluster == oneMember && !bytes.Equal(our.Data, their.Data) {
 		t.Errorf("raft snapshot of %d bytes is not etcdutl's of %d", len(our.Data), len(their.Data))
@@ -114,7 +115,7 @@ func membersIn(data []byte) map[string]string {
 		Children    map[string]*node
 	}
 	var store struct{ Root *node }
-	must(json.Unmarshal(data, &store))
+	must.Do(json.Unmarshal(data, &store))
 	values := make(map[string]string)
 	var walk func(*node)
 	walk = func(n *node) {
@@ -145,10 +146,10 @@ func wantSameDB(t testing.TB, ours, theirs restore.Options) {
 
 // pairs reads a db with bbolt.
 func pairs(file string) map[string][]string {
-	db := must1(bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true}))
+	db := must.Get(bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true}))
 	defer db.Close()
 	all := make(map[string][]string)
-	must(db.View(func(tx *bolt.Tx) error {
+	must.Do(db.View(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 			all[string(name)] = []string{}
 			return b.ForEach(func(k, v []byte) error {
@@ -178,7 +179,7 @@ func wantNewMember(t testing.TB, o restore.Options, r *restore.Result) {
 	if !found {
 		t.Errorf("member %x is not in %q", r.MemberID, members)
 	}
-	file := must1(filepath.Glob(filepath.Join(walDir(o), "*.wal")))
+	file := must.Get(filepath.Glob(filepath.Join(walDir(o), "*.wal")))
 	if len(file) != 1 {
 		t.Errorf("WAL files %q", file)
 	}

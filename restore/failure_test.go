@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
 
@@ -68,11 +69,11 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 		{"it is no db", input(dbtest.Seal(make([]byte, 8192))), fail.ErrVerification, "verify snapshot: no valid meta page"},
 		{"it is empty", input(dbtest.Seal(nil)), fail.ErrVerification, "verify snapshot: "},
 		{"the source breaks down midway", writes(len(good), func(_ context.Context, w io.Writer) error {
-			must1(w.Write(good[:len(good)/2]))
+			must.Get(w.Write(good[:len(good)/2]))
 			return errBroken
 		}), errBroken, "write db: source has broken down"},
 		{"the source finds damage", writes(len(good), func(_ context.Context, w io.Writer) error {
-			must1(w.Write(good))
+			must.Get(w.Write(good))
 			return fail.Verificationf("stored bytes are others")
 		}), fail.ErrVerification, "write db: stored bytes are others"},
 	}
@@ -112,7 +113,7 @@ func TestInterruptedRestoreChangesNothing(t *testing.T) {
 			before := tree(root)
 			ctx, cancel := context.WithCancel(t.Context())
 			in := writes(len(good), func(ctx context.Context, w io.Writer) error {
-				must1(w.Write(good[:part]))
+				must.Get(w.Write(good[:part]))
 				cancel()
 				if part < len(good) {
 					return ctx.Err()
@@ -162,7 +163,7 @@ func TestTargetIsTakenMeanwhile(t *testing.T) {
 			if got, want := strings.Join(names(root), " "), strings.Join(names(want), " "); got != want {
 				t.Errorf("left are %s, want %s", got, want)
 			}
-			if got := must1(os.ReadFile(filepath.Join(root, test.taken))); string(got) != "precious" {
+			if got := must.Get(os.ReadFile(filepath.Join(root, test.taken))); string(got) != "precious" {
 				t.Errorf("%s holds %q", test.taken, got)
 			}
 			if fi, err := os.Stat(o.WALDir); err == nil && len(test.there) > 1 && test.there[1] == "disk/wal/" && fi.Mode().Perm() != 0o750 {
@@ -224,11 +225,11 @@ func TestTooLargeSnapshotIsNotRead(t *testing.T) {
 // files of the process, such as its test log.
 func fullAfter(t testing.TB, size uint64) {
 	var before unix.Rlimit
-	must(unix.Getrlimit(unix.RLIMIT_FSIZE, &before))
+	must.Do(unix.Getrlimit(unix.RLIMIT_FSIZE, &before))
 	signal.Ignore(unix.SIGXFSZ) // the write then returns an error
-	must(unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: before.Max}))
+	must.Do(unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: before.Max}))
 	t.Cleanup(func() {
-		must(unix.Setrlimit(unix.RLIMIT_FSIZE, &before))
+		must.Do(unix.Setrlimit(unix.RLIMIT_FSIZE, &before))
 		signal.Reset(unix.SIGXFSZ)
 	})
 }

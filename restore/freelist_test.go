@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // A restore does not search for the free pages of the db. etcd has to find all of them when it starts;
@@ -16,9 +18,9 @@ func TestFreePagesAreFoundAfterARestore(t *testing.T) {
 	if free == 0 {
 		t.Fatal("the snapshot has no free pages")
 	}
-	db := must1(bolt.Open(filepath.Join(o.DataDir, "member", "snap", "db"), 0o600, &bolt.Options{NoFreelistSync: true}))
+	db := must.Get(bolt.Open(filepath.Join(o.DataDir, "member", "snap", "db"), 0o600, &bolt.Options{NoFreelistSync: true}))
 	defer db.Close()
-	must(db.View(func(tx *bolt.Tx) error {
+	must.Do(db.View(func(tx *bolt.Tx) error {
 		for err := range tx.Check() {
 			t.Error(err)
 		}

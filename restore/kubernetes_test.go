@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/http2test"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
 
@@ -53,13 +54,13 @@ func TestAnAnswerOfAnyKindIsAnAPIServer(t *testing.T) {
 }
 
 func TestNobodyAnswers(t *testing.T) {
-	refused := must1(net.Listen("tcp", "127.0.0.1:0"))
+	refused := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	refused.Close()
 	if err := restore.CheckNotAnswering(t.Context(), "https://"+refused.Addr().String()); err != nil {
 		t.Errorf("without a listener: %v", err)
 	}
 	// A load balancer without servers accepts connections and closes them.
-	balancer := must1(net.Listen("tcp", "127.0.0.1:0"))
+	balancer := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer balancer.Close()
 	go func() {
 		for {
@@ -77,7 +78,7 @@ func TestNobodyAnswers(t *testing.T) {
 
 // A server that accepts connections and does not answer counts as a running apiserver.
 func TestSilentServerCountsAsRunning(t *testing.T) {
-	silent := must1(net.Listen("tcp", "127.0.0.1:0")) // the kernel accepts connections
+	silent := must.Get(net.Listen("tcp", "127.0.0.1:0")) // the kernel accepts connections
 	defer silent.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()

@@ -11,14 +11,15 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/restore"
 )
 
 func TestOwnersByNameAndNumber(t *testing.T) {
-	me := must1(user.Current())
-	group := must1(user.LookupGroupId(me.Gid))
-	uid, gid := must1(strconv.Atoi(me.Uid)), must1(strconv.Atoi(me.Gid))
+	me := must.Get(user.Current())
+	group := must.Get(user.LookupGroupId(me.Gid))
+	uid, gid := must.Get(strconv.Atoi(me.Uid)), must.Get(strconv.Atoi(me.Gid))
 	tests := []struct {
 		owner string
 		want  restore.Owner
@@ -77,7 +78,7 @@ func TestOwnerOfRestoredFiles(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			root := t.TempDir()
 			makeTree(root, test.owned)
-			must(os.Chown(filepath.Join(root, test.owned), want.UID, want.GID))
+			must.Do(os.Chown(filepath.Join(root, test.owned), want.UID, want.GID))
 			o := options(filepath.Join(root, test.dataDir), oneMember)
 			o.Owner = test.owner
 			if test.walDir != "" {
@@ -112,7 +113,7 @@ func TestOwnerInADirectoryOfRoot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
 			makeTree(root, test.oldData+"file")
-			must(os.Chown(filepath.Join(root, test.oldData), stranger.UID, stranger.GID))
+			must.Do(os.Chown(filepath.Join(root, test.oldData), stranger.UID, stranger.GID))
 
 			o := options(filepath.Join(root, "data"), oneMember)
 			o.ServiceOwner = &service
@@ -137,7 +138,7 @@ func TestOwnerOfAnExistingDataDirectory(t *testing.T) {
 	root := t.TempDir()
 	makeTree(root, "disk/lost+found/")
 	link := filepath.Join(root, "etcd")
-	must(os.Symlink("disk", link))
+	must.Do(os.Symlink("disk", link))
 	o := options(link, oneMember)
 	o.Owner = &stranger
 	mustRestore(t, newSnapshot(t), o)
@@ -149,6 +150,6 @@ func TestOwnerOfAnExistingDataDirectory(t *testing.T) {
 }
 
 func ownerOf(path string) restore.Owner {
-	st := must1(os.Lstat(path)).Sys().(*syscall.Stat_t)
+	st := must.Get(os.Lstat(path)).Sys().(*syscall.Stat_t)
 	return restore.Owner{UID: int(st.Uid), GID: int(st.Gid)}
 }

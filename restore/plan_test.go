@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
 
@@ -126,7 +127,7 @@ func TestTheSameRestoreOnEachHostMakesOneCluster(t *testing.T) {
 
 func TestTokens(t *testing.T) {
 	token := func(digest, id string) string {
-		return must1(restore.NewToken(digest, id, strings.NewReader("")))
+		return must.Get(restore.NewToken(digest, id, strings.NewReader("")))
 	}
 	same := token("d1", "friday")
 	if again := token("d1", "friday"); again != same || !strings.HasPrefix(same, "etcdha-") || len(same) != len("etcdha-")+16 {
@@ -141,7 +142,7 @@ func TestTokens(t *testing.T) {
 		}
 	}
 	random := bytes.NewReader([]byte("0123456789abcdef"))
-	first, second := must1(restore.NewToken("d1", "", random)), must1(restore.NewToken("d1", "", random))
+	first, second := must.Get(restore.NewToken("d1", "", random)), must.Get(restore.NewToken("d1", "", random))
 	if first != "etcdha-3031323334353637" || second != "etcdha-3839616263646566" {
 		t.Errorf("without a restore id: %s and %s", first, second)
 	}
@@ -153,8 +154,8 @@ func TestTokens(t *testing.T) {
 // A file and the backup of the same save get the same token.
 func TestDigestOfFile(t *testing.T) {
 	snap := newSnapshot(t)
-	digest := func(b []byte) string { return must1(restore.Digest(bytes.NewReader(b), int64(len(b)))) }
-	want := must1(restore.Digest(bytes.NewReader(dbtest.Unseal(snap)), int64(len(snap)-32)))
+	digest := func(b []byte) string { return must.Get(restore.Digest(bytes.NewReader(b), int64(len(b)))) }
+	want := must.Get(restore.Digest(bytes.NewReader(dbtest.Unseal(snap)), int64(len(snap)-32)))
 	if got := digest(snap); got != want || len(got) != 64 {
 		t.Errorf("with its trailer %s, without %s", got, want)
 	}
@@ -207,7 +208,7 @@ func TestDefaultDataDir(t *testing.T) {
 	if err != nil || len(flags) != 3 {
 		t.Fatalf("%q, error %v", flags, err)
 	}
-	here := must1(os.Getwd())
+	here := must.Get(os.Getwd())
 	for i, name := range []string{"m1.etcd", "m2.etcd", "m3.etcd"} { // absolute, for unit files
 		want := "--data-dir=" + filepath.Join(here, name)
 		if flags[i][1] != want || strings.Contains(strings.Join(flags[i], " "), "--wal-dir") {

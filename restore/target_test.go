@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
 
@@ -28,11 +29,11 @@ var member = []string{"member", "member/snap", "member/snap/0000000000000001-000
 func makeTree(root string, names ...string) {
 	for _, name := range names {
 		path := filepath.Join(root, name)
-		must(os.MkdirAll(filepath.Dir(path), 0o700))
+		must.Do(os.MkdirAll(filepath.Dir(path), 0o700))
 		if strings.HasSuffix(name, "/") {
-			must(os.MkdirAll(path, 0o700))
+			must.Do(os.MkdirAll(path, 0o700))
 		} else {
-			must(os.WriteFile(path, []byte("precious"), 0o600))
+			must.Do(os.WriteFile(path, []byte("precious"), 0o600))
 		}
 	}
 }
@@ -87,7 +88,7 @@ func TestRunningEtcd(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "data")
 	makeTree(root, "data/member/snap/")
-	db := must1(bolt.Open(filepath.Join(dir, "member", "snap", "db"), 0o600, nil))
+	db := must.Get(bolt.Open(filepath.Join(dir, "member", "snap", "db"), 0o600, nil))
 	before := tree(root)
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(dir, oneMember))
 	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "data directory "+dir+" is in use by a running etcd" {
@@ -154,7 +155,7 @@ func TestDirectoriesThatAreEmptyEnough(t *testing.T) {
 			}
 			for _, name := range test.want {
 				want := os.FileMode(0o600)
-				fi := must1(os.Stat(filepath.Join(dir, name)))
+				fi := must.Get(os.Stat(filepath.Join(dir, name)))
 				if fi.IsDir() {
 					want = os.ModeDir | 0o700
 				}
@@ -211,9 +212,9 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	makeTree(root, "data/.etcdha-restore-DEAD/member/snap/db", "data/.etcdha-restore-LIVING/member/snap/db",
 		"disk/.etcdha-restore-DEADWAL/wal/0.wal", "disk/.etcdha-restore-LIVINGWAL/wal/0.wal", "disk/other/file")
 	for _, living := range []string{"data/.etcdha-restore-LIVING", "disk/.etcdha-restore-LIVINGWAL"} {
-		f := must1(os.Open(filepath.Join(root, living)))
+		f := must.Get(os.Open(filepath.Join(root, living)))
 		defer f.Close()
-		must(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
+		must.Do(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 	}
 	o := options(filepath.Join(root, "data"), oneMember)
 	o.WALDir = filepath.Join(root, "disk", "wal")
@@ -256,7 +257,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 func TestMissingDiskIsNamed(t *testing.T) {
 	root := t.TempDir()
 	link := filepath.Join(root, "disk")
-	must(os.Symlink(filepath.Join(root, "not-mounted", "etcd"), link))
+	must.Do(os.Symlink(filepath.Join(root, "not-mounted", "etcd"), link))
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(filepath.Join(link, "data"), oneMember))
 	if err == nil || !strings.Contains(err.Error(),
 		"directory "+link+" does not exist and cannot be created") || !strings.Contains(fail.Hint(err), "create the directory") {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // files has everything below a directory, by path: mode, owner, inode and content.
@@ -19,15 +21,15 @@ type files map[string]string
 
 func tree(root string) files {
 	all := make(files)
-	must(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		must(err)
-		fi := must1(d.Info())
+	must.Do(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		must.Do(err)
+		fi := must.Get(d.Info())
 		st := fi.Sys().(*syscall.Stat_t)
 		content := ""
 		if fi.Mode().IsRegular() {
-			content = fmt.Sprintf("%d bytes, %x", fi.Size(), sha256.Sum256(must1(os.ReadFile(path))))
+			content = fmt.Sprintf("%d bytes, %x", fi.Size(), sha256.Sum256(must.Get(os.ReadFile(path))))
 		}
-		all[must1(filepath.Rel(root, path))] = fmt.Sprintf("%v %d:%d inode %d %s", fi.Mode(), st.Uid, st.Gid, st.Ino, content)
+		all[must.Get(filepath.Rel(root, path))] = fmt.Sprintf("%v %d:%d inode %d %s", fi.Mode(), st.Uid, st.Gid, st.Ino, content)
 		return nil
 	}))
 	return all
@@ -38,8 +40,8 @@ func (f files) names() []string { return slices.Sorted(maps.Keys(f)) }
 // names returns the paths below a directory.
 func names(root string) []string {
 	var all []string
-	must(filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-		all = append(all, must1(filepath.Rel(root, path)))
+	must.Do(filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+		all = append(all, must.Get(filepath.Rel(root, path)))
 		return err
 	}))
 	return all

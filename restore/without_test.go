@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -33,13 +34,13 @@ func TestLeftOutKeys(t *testing.T) {
 		t.Errorf("revision %d, %d keys", result.Report.Revision, result.Report.TotalKeys)
 	}
 	for name, want := range map[string]string{"a": "two", "c": "first"} {
-		if got := must1(os.ReadFile(filepath.Join(restore.LeftOut(o.DataDir), "registry/pods", name))); string(got) != want {
+		if got := must.Get(os.ReadFile(filepath.Join(restore.LeftOut(o.DataDir), "registry/pods", name))); string(got) != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
-	db := must1(os.ReadFile(filepath.Join(o.DataDir, "member/snap/db")))
+	db := must.Get(os.ReadFile(filepath.Join(o.DataDir, "member/snap/db")))
 	var left []string
-	must(must1(dbfile.Open(bytes.NewReader(db), int64(len(db)))).ForEachLive(t.Context(), func(r dbfile.Record) error {
+	must.Do(must.Get(dbfile.Open(bytes.NewReader(db), int64(len(db)))).ForEachLive(t.Context(), func(r dbfile.Record) error {
 		left = append(left, string(r.Key))
 		return nil
 	}))

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -28,7 +29,7 @@ const idTime = "20060102T150405Z"
 
 // manifestAt returns the manifest of a backup with a start time, which is also in its id: "20260102T030405Z".
 func manifestAt(at string) *snapshot.Manifest {
-	started := must1(time.Parse(idTime, at))
+	started := must.Get(time.Parse(idTime, at))
 	sum := seal.Sum{SHA256: strings.Repeat("ab", 32), Size: 100}
 	return &snapshot.Manifest{
 		Format: 1, ID: at + "-r8-beef", Kind: snapshot.KindOrdinary,
@@ -63,7 +64,7 @@ func TestBackupsAreListedOldestFirst(t *testing.T) {
 	store := newMemory()
 	// Started decides the order, not the id: the clock may have been set back between the two.
 	late := manifestAt("20260105T000000Z")
-	late.Started = must1(time.Parse(idTime, "20260101T000000Z"))
+	late.Started = must.Get(time.Parse(idTime, "20260101T000000Z"))
 	other := manifestAt("20260102T000000Z")
 	other.Cluster.Lineage = "c1-bbbbbbbb"
 	foreign := manifestAt("20260103T000000Z")
@@ -154,7 +155,7 @@ func TestProblemsAreListed(t *testing.T) {
 		text     string
 	}{
 		{"empty", nil, fail.ErrVerification, "manifest: damaged"},
-		{"without a sum", must1(json.Marshal(manifestAt("20260102T000000Z"))), fail.ErrVerification, "manifest: damaged"},
+		{"without a sum", must.Get(json.Marshal(manifestAt("20260102T000000Z"))), fail.ErrVerification, "manifest: damaged"},
 		{"no JSON", sumAdded("<html>sign in</html>"), fail.ErrVerification, "manifest: not readable"},
 		{"cut off", whole[:len(whole)-1], fail.ErrVerification, "manifest: damaged"},
 		{"a number where a text belongs", sumAdded(`{"format":1,"id":5`), fail.ErrVerification, "manifest: not readable"},

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
@@ -31,7 +32,7 @@ func TestAPrunerWhoseClockRunsAheadSweepsNothingYoung(t *testing.T) {
 	store := &timed{memory: january(), now: today}
 	store.upload(life, "20260130T000000Z-r8-0001", "db.zst", today.Add(-time.Hour)) // a running save
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
-	p := must1(c.PlanPrune(t.Context(), lastOne, today.AddDate(0, 0, 30)))
+	p := must.Get(c.PlanPrune(t.Context(), lastOne, today.AddDate(0, 0, 30)))
 	if got := names(p.Leftovers); len(got) != 0 {
 		t.Errorf("leftovers %q", got)
 	}
@@ -71,8 +72,8 @@ func TestLaterReportIsTheNewest(t *testing.T) {
 	_, c, b := reported(t)
 	ahead := proven
 	ahead.Time = start.AddDate(1, 0, 0)
-	must(c.AddReport(t.Context(), b, ahead))
-	must(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: failed}))
+	must.Do(c.AddReport(t.Context(), b, ahead))
+	must.Do(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: failed}))
 	again, _ := list(t, c)
 	if r, err := c.LatestReport(t.Context(), again[0], snapshot.ReportVerification); err != nil || r.Passed || !r.Time.Equal(start) {
 		t.Errorf("latest %+v, error %v", r, err)
@@ -86,7 +87,7 @@ func TestLatestIsNotWhatIsDatedInTheFuture(t *testing.T) {
 	if b, err := c.Resolve(t.Context(), snapshot.Latest, nil); err != nil || b.ID != "20260101T000000Z-r8-beef" {
 		t.Errorf("latest: %v, error %v", b, err)
 	}
-	found := must1(c.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest}))
+	found := must.Get(c.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest}))
 	if len(found.Passed) != 1 || !errors.Is(found.Passed[0].Reason, snapshot.ErrMisdated) {
 		t.Errorf("passed over: %v", found.Passed)
 	}
@@ -104,8 +105,8 @@ func TestLiveMismatchDoesNotFailBackup(t *testing.T) {
 	backups, _ := list(t, c)
 	differs := snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: append(snapshot.Checks{
 		{Name: snapshot.RungLive, Verdict: snapshot.Mismatch, Detail: "m3 differs"}}, proven.Checks...)}
-	must(c.AddReport(t.Context(), backups[0], differs))
-	p := must1(c.PlanPrune(t.Context(), retention.Policy{Last: 1, Location: time.UTC}, today))
+	must.Do(c.AddReport(t.Context(), backups[0], differs))
+	p := must.Get(c.PlanPrune(t.Context(), retention.Policy{Last: 1, Location: time.UTC}, today))
 	oldest := p.Decisions[len(p.Decisions)-1]
 	if !oldest.Keep || !strings.Contains(strings.Join(oldest.Reasons, ", "), "newest verified again") {
 		t.Errorf("%s: keep %t, %q", oldest.Backup.ID, oldest.Keep, oldest.Reasons)
@@ -117,7 +118,7 @@ func TestUnreadableReleaseKeepsHold(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, _ := list(t, c)
-	must(c.Hold(t.Context(), backups[0], snapshot.Hold{Time: start, Reason: "audit"}, strings.NewReader("ab")))
+	must.Do(c.Hold(t.Context(), backups[0], snapshot.Hold{Time: start, Reason: "audit"}, strings.NewReader("ab")))
 	for _, key := range store.keys() {
 		if stem, ok := strings.CutSuffix(key, "-hold.json"); ok {
 			store.objects[stem+"-release.json"] = nil
@@ -149,10 +150,11 @@ func TestForbiddenManifest(t *testing.T) {
 func TestRemovalChecksKeptBackups(t *testing.T) {
 	for name, change := range map[string]func(c *snapshot.Catalog, newest *snapshot.Backup){
 		"no longer exists": func(c *snapshot.Catalog, newest *snapshot.Backup) {
-			must(c.Store.Delete(t.Context(), keyOf(newest.Manifest, "manifest.json")))
+			must.Do(c.Store.Delete(t.Context(), keyOf(newest.Manifest, "manifest.json")))
 		},
 		"no longer counts as verified": func(c *snapshot.Catalog, newest *snapshot.Backup) {
-			must(c.AddReport(t.Context(), newest, snapshot.Report{Kind: snapshot.ReportVerification, Time: start.AddDate(0, 1, 0), Checks: failed}))
+			report := snapshot.Report{Kind: snapshot.ReportVerification, Time: start.AddDate(0, 1, 0), Checks: failed}
+			must.Do(c.AddReport(t.Context(), newest, report))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,7 +162,7 @@ func TestRemovalChecksKeptBackups(t *testing.T) {
 			c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 			backups, _ := list(t, c)
 			newest := backups[len(backups)-1]
-			must(c.AddReport(t.Context(), newest, proven))
+			must.Do(c.AddReport(t.Context(), newest, proven))
 			p := plan(t, c)
 			change(c, newest)
 			if err := apply(t.Context(), p, p.Remove()[0]); !errors.Is(err, snapshot.ErrChanged) || !strings.HasSuffix(err.Error(), name) {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -35,7 +36,7 @@ func three(t testing.TB) []*fakeMember {
 
 // deadURL returns an endpoint without a listener.
 func deadURL(t testing.TB) string {
-	l := must1(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	return "http://" + l.Addr().String()
 }
@@ -258,7 +259,7 @@ func TestEmergencyNeedsOneEndpoint(t *testing.T) {
 
 // A member that accepts connections and does not answer delays the others only for the command timeout.
 func TestSilentEndpoint(t *testing.T) {
-	l := must1(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	cfg := config("http://" + l.Addr().String())
 	cfg.CommandTimeout = 100 * time.Millisecond

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -51,7 +52,7 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 	// A copy that exists and is plain, or encrypted to others, is an error. It may be the only backup, so that no hint says to
 	// delete it.
 	plain := newMemory()
-	must1(v.copyWith(t, plain, snapshot.CopyOptions{}))
+	must.Get(v.copyWith(t, plain, snapshot.CopyOptions{}))
 	for _, there := range []*memory{to, plain} {
 		_, err := v.copyWith(t, there, snapshot.CopyOptions{Recipients: newAgeKey(t).recipients})
 		if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "not encrypted to the requested recipients") ||
@@ -65,14 +66,14 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 	delete(plain.objects, plain.key(t, "manifest.json"))
 	data := plain.key(t, "db.zst")
 	left := plain.objects[data]
-	must1(v.copyWith(t, plain, o))
+	must.Get(v.copyWith(t, plain, o))
 	v.wantEncrypted(t, plain, key)
 	plain.objects[data] = left
 	locked := &faulty{Store: plain, del: func(context.Context, string) error { return storage.ErrLocked }}
 	if _, err := v.copyWith(t, locked, o); !errors.Is(err, storage.ErrLocked) || fail.Hint(err) != "in memory:, delete "+data {
 		t.Errorf("unencrypted data that is locked: %v, hint %q", err, fail.Hint(err))
 	}
-	must1(v.copyWith(t, plain, o))
+	must.Get(v.copyWith(t, plain, o))
 	v.wantEncrypted(t, plain, key)
 }
 
@@ -80,7 +81,7 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 func TestACopyForOtherRecipients(t *testing.T) {
 	v, key := newVault(t, true), newAgeKey(t)
 	recipients := new(seal.Recipients)
-	must(recipients.Add(key.recipient))
+	must.Do(recipients.Add(key.recipient))
 	o := snapshot.CopyOptions{Recipients: recipients}
 	if _, err := v.copyWith(t, newMemory(), o); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "give --sign-key" {
 		t.Errorf("a signed backup without a key: %v", err)
@@ -107,7 +108,7 @@ func TestACopyForOtherRecipients(t *testing.T) {
 		t.Errorf("signed by another key: %v", err)
 	}
 	same := newMemory()
-	must1(v.copyWith(t, same, snapshot.CopyOptions{Recipients: v.recipients}))
+	must.Get(v.copyWith(t, same, snapshot.CopyOptions{Recipients: v.recipients}))
 	if got, want := same.objects[same.key(t, "db.zst.age")], content(t, v.store, keyOf(v.backups[0].Manifest, "db.zst.age")); !bytes.Equal(got, want) {
 		t.Error("a copy for the same recipients was encrypted again")
 	}
@@ -122,10 +123,10 @@ func TestFilesForOtherRecipients(t *testing.T) {
 	s.mustSave()
 	s.catalog.Identities = old.identities
 	backups, _ := list(t, s.catalog)
-	must1(s.catalog.CopyWith(t.Context(), backups[0], to, snapshot.CopyOptions{Recipients: key.recipients}))
+	must.Get(s.catalog.CopyWith(t.Context(), backups[0], to, snapshot.CopyOptions{Recipients: key.recipients}))
 	c := &snapshot.Catalog{Store: to, Cluster: "prod", Identities: key.identities}
 	copied, _ := list(t, c)
-	if files := must1(must1(c.Files(t.Context(), copied[0])).All()); len(files) != 2 || string(files[0].Data) != "content of ca.crt" {
+	if files := must.Get(must.Get(c.Files(t.Context(), copied[0])).All()); len(files) != 2 || string(files[0].Data) != "content of ca.crt" {
 		t.Errorf("%d files", len(files))
 	}
 }
@@ -154,7 +155,7 @@ func TestAnEncryptedCopyThatFails(t *testing.T) {
 		if nth == 4 { // the manifest may be there in spite of the error: a prune removes the data
 			continue
 		}
-		must1(v.copyWith(t, to, o))
+		must.Get(v.copyWith(t, to, o))
 		v.wantEncrypted(t, to, key)
 	}
 }
@@ -181,6 +182,6 @@ func TestAnEncryptedCopyThatIsInterrupted(t *testing.T) {
 	if _, err := v.catalog(v.store).CopyWith(ctx, v.backups[0], &faulty{Store: to, open: opened(to)}, o); !errors.Is(err, context.Canceled) || len(to.keys()) > 0 {
 		t.Errorf("%v, left are %q", err, to.keys())
 	}
-	must1(v.copyWith(t, to, o))
+	must.Get(v.copyWith(t, to, o))
 	v.wantEncrypted(t, to, key)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -85,7 +86,7 @@ func TestACopyTellsItsProgress(t *testing.T) {
 		}
 		done = d
 	}
-	must1(source.Copy(t.Context(), c.backup, c.to))
+	must.Get(source.Copy(t.Context(), c.backup, c.to))
 	if done != c.backup.Stored.Size {
 		t.Errorf("the last progress was %d of %d", done, c.backup.Stored.Size)
 	}
@@ -198,7 +199,7 @@ func TestCopyToStoreOfTheSameSave(t *testing.T) {
 // A second copy adds later holds and reports.
 func TestLaterHoldsAndReportsAreCopied(t *testing.T) {
 	c := newCopying(t)
-	must1(c.copy(t, c.to))
+	must.Get(c.copy(t, c.to))
 	source := c.catalog(c.from)
 	step := func(held bool, added int, change func(*snapshot.Backup)) {
 		t.Helper()
@@ -212,10 +213,10 @@ func TestLaterHoldsAndReportsAreCopied(t *testing.T) {
 		}
 		c.wantSame(t, "gone on")
 	}
-	step(false, 1, func(b *snapshot.Backup) { must(source.Release(t.Context(), b, snapshot.Hold{Time: later(1)})) })
+	step(false, 1, func(b *snapshot.Backup) { must.Do(source.Release(t.Context(), b, snapshot.Hold{Time: later(1)})) })
 	step(true, 2, func(b *snapshot.Backup) {
-		must(source.Hold(t.Context(), b, snapshot.Hold{Time: later(2)}, bytes.NewReader([]byte{3, 4})))
-		must(source.AddReport(t.Context(), b, proven))
+		must.Do(source.Hold(t.Context(), b, snapshot.Hold{Time: later(2)}, bytes.NewReader([]byte{3, 4})))
+		must.Do(source.AddReport(t.Context(), b, proven))
 	})
 	step(true, 0, func(*snapshot.Backup) {})
 }

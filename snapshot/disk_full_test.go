@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // A save returns the error of a full disk at once, even if the member continues to send.
@@ -52,11 +53,11 @@ func TestFullDiskEndsSave(t *testing.T) {
 // makes its test run before those that open a hundred thousand files.
 func fullAfter(t testing.TB, size uint64) {
 	var before unix.Rlimit
-	must(unix.Getrlimit(unix.RLIMIT_FSIZE, &before))
+	must.Do(unix.Getrlimit(unix.RLIMIT_FSIZE, &before))
 	signal.Ignore(unix.SIGXFSZ) // the write then returns an error
-	must(unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: before.Max}))
+	must.Do(unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: size, Max: before.Max}))
 	t.Cleanup(func() {
-		must(unix.Setrlimit(unix.RLIMIT_FSIZE, &before))
+		must.Do(unix.Setrlimit(unix.RLIMIT_FSIZE, &before))
 		signal.Reset(unix.SIGXFSZ)
 	})
 }

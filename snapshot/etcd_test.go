@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // etcd is the storage of a member, and how it answers.
@@ -23,7 +24,7 @@ type etcd struct{ *dbtest.DB }
 
 func newEtcd(t testing.TB) *etcd {
 	path := filepath.Join(t.TempDir(), "member", "snap", "db")
-	must(os.MkdirAll(filepath.Dir(path), 0o700))
+	must.Do(os.MkdirAll(filepath.Dir(path), 0o700))
 	e := &etcd{dbtest.Open(path, mvcc.StoreConfig{})}
 	e.Apply(raftTerm, raftIndex)
 	t.Cleanup(e.Close)
@@ -60,7 +61,7 @@ func (e *etcd) list(id uint64, name string, learner bool) {
 // copied returns the db as in the data directory.
 func (e *etcd) copied() []byte {
 	e.Backend.ForceCommit()
-	return must1(os.ReadFile(e.Path))
+	return must.Get(os.ReadFile(e.Path))
 }
 
 // hashKV answers as Maintenance.HashKV does.
@@ -85,15 +86,4 @@ func flipped(b []byte, at int) []byte {
 	b = bytes.Clone(b)
 	b[at] ^= 0x40
 	return b
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must1[T any](v T, err error) T {
-	must(err)
-	return v
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -47,7 +48,7 @@ type fakeMember struct {
 
 // newMember starts a healthy voter named m<id>; 2 is the leader's id.
 func newMember(t testing.TB, id uint64) *fakeMember {
-	listener := must1(net.Listen("tcp", "127.0.0.1:0"))
+	listener := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	m := &fakeMember{
 		url:    "http://" + listener.Addr().String(),
 		server: grpc.NewServer(),

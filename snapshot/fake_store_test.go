@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -142,7 +143,7 @@ func (f *faulty) List(ctx context.Context, prefix string) iter.Seq2[storage.Obje
 
 // record returns v as a record with its SHA-256.
 func record(v any) []byte {
-	return sumAdded(strings.TrimSuffix(string(must1(json.MarshalIndent(v, "", "  "))), "\n}"))
+	return sumAdded(strings.TrimSuffix(string(must.Get(json.MarshalIndent(v, "", "  "))), "\n}"))
 }
 
 func sumAdded(body string) []byte {

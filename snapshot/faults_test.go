@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -52,7 +53,7 @@ func failures(giveUp func()) []failure {
 
 // dirStore returns a real store in a directory.
 func dirStore(t testing.TB, dir string) storage.Store {
-	return must1(file.Open(t.Context(), &url.URL{Path: dir}, true))
+	return must.Get(file.Open(t.Context(), &url.URL{Path: dir}, true))
 }
 
 // older has the earlier backups, with their snapshots.
@@ -83,7 +84,7 @@ func takeBackups(t testing.TB, n int) *past {
 // copied returns a store with the same backups.
 func (p *past) copied(t testing.TB) (storage.Store, older) {
 	dir := t.TempDir()
-	must(os.CopyFS(dir, os.DirFS(p.dir)))
+	must.Do(os.CopyFS(dir, os.DirFS(p.dir)))
 	return dirStore(t, dir), maps.Clone(p.all)
 }
 
@@ -163,9 +164,9 @@ func TestCopyThroughEveryFault(t *testing.T) {
 				from, all := history.copied(t)
 				to := dirStore(t, t.TempDir())
 				source := &snapshot.Catalog{Store: from, Cluster: "prod"}
-				b := must1(source.Resolve(t.Context(), "latest", nil))
-				must(source.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: passed}))
-				must(source.Hold(t.Context(), b, snapshot.Hold{Time: start, Reason: "audit"}, bytes.NewReader([]byte{1, 2})))
+				b := must.Get(source.Resolve(t.Context(), "latest", nil))
+				must.Do(source.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: passed}))
+				must.Do(source.Hold(t.Context(), b, snapshot.Hold{Time: start, Reason: "audit"}, bytes.NewReader([]byte{1, 2})))
 				target := to
 				if broken == "source" {
 					source.Store = arrange(from)
@@ -190,7 +191,7 @@ func TestCopyThroughEveryFault(t *testing.T) {
 func copyAgain(t *testing.T, from, to storage.Store, all older) {
 	t.Helper()
 	source := &snapshot.Catalog{Store: from, Cluster: "prod"}
-	b := must1(source.Resolve(t.Context(), "latest", nil))
+	b := must.Get(source.Resolve(t.Context(), "latest", nil))
 	_, err := source.Copy(t.Context(), b, to)
 	backups, _ := list(t, &snapshot.Catalog{Store: to, Cluster: "prod"})
 	if err == nil {
@@ -215,9 +216,9 @@ func TestPruneThroughEveryFault(t *testing.T) {
 		backups, _ := list(t, sound)
 		for i, b := range backups[:2] { // the oldest is held, the next one is the newest verified one
 			if i == 0 {
-				must(sound.Hold(t.Context(), b, snapshot.Hold{Time: start, Reason: "audit"}, bytes.NewReader([]byte{1, 2})))
+				must.Do(sound.Hold(t.Context(), b, snapshot.Hold{Time: start, Reason: "audit"}, bytes.NewReader([]byte{1, 2})))
 			} else {
-				must(sound.AddReport(t.Context(), b, proven))
+				must.Do(sound.AddReport(t.Context(), b, proven))
 			}
 		}
 		keep := []string{backups[0].ID, backups[1].ID, backups[3].ID, backups[4].ID}
@@ -231,9 +232,9 @@ func TestPruneThroughEveryFault(t *testing.T) {
 		wantWhole(t, store, all, keep...)
 
 		// The next prune completes an interrupted one.
-		p := must1(sound.PlanPrune(t.Context(), policy, now))
+		p := must.Get(sound.PlanPrune(t.Context(), policy, now))
 		for _, d := range p.Remove() {
-			must(apply(t.Context(), p, d))
+			must.Do(apply(t.Context(), p, d))
 		}
 		wantWhole(t, store, all, keep...)
 		if backups, _ := list(t, sound); len(backups) != len(keep) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -97,11 +98,11 @@ func TestDamagedObjectsAreFound(t *testing.T) {
 				t.Errorf("verify: error %v", err)
 			}
 			file := filepath.Join(dir, "got.db")
-			must(os.WriteFile(file, []byte(yesterday), 0o600))
+			must.Do(os.WriteFile(file, []byte(yesterday), 0o600))
 			if err := k.catalog.Get(t.Context(), k.backup, file); !errors.Is(err, fail.ErrVerification) {
 				t.Errorf("get: error %v", err)
 			}
-			if got := must1(os.ReadFile(file)); string(got) != yesterday {
+			if got := must.Get(os.ReadFile(file)); string(got) != yesterday {
 				t.Errorf("get wrote %d bytes of a damaged backup", len(got))
 			}
 			if files := filesIn(dir); len(files) != 1 {
@@ -118,8 +119,8 @@ func TestPlainFileOfADirectory(t *testing.T) {
 	s := newSaving(t, newSource(t, e), "store")
 	s.options.Seal.Compression = seal.None
 	b := s.mustSave().Stores[0].Backup
-	object := must1(filepath.Glob(filepath.Join(s.storage, "*", "*", "snapshots", b.ID, "db")))[0]
-	good := must1(os.ReadFile(object))
+	object := must.Get(filepath.Glob(filepath.Join(s.storage, "*", "*", "snapshots", b.ID, "db")))[0]
+	good := must.Get(os.ReadFile(object))
 	for _, test := range []struct {
 		name string
 		data []byte
@@ -131,22 +132,22 @@ func TestPlainFileOfADirectory(t *testing.T) {
 		{"a byte more", append(bytes.Clone(good), 0), "reported size"},
 		{"a byte less", good[:len(good)-1], "stored data is "},
 	} {
-		must(os.WriteFile(object, test.data, 0o600))
+		must.Do(os.WriteFile(object, test.data, 0o600))
 		if err := s.catalog.Get(t.Context(), b, s.file()); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), test.text) {
 			t.Errorf("%s: error %v", test.name, err)
 		}
 	}
-	must(os.WriteFile(object, good, 0o600))
-	if err := s.catalog.Get(t.Context(), b, s.file()); err != nil || !bytes.Equal(must1(os.ReadFile(s.file())), good) {
+	must.Do(os.WriteFile(object, good, 0o600))
+	if err := s.catalog.Get(t.Context(), b, s.file()); err != nil || !bytes.Equal(must.Get(os.ReadFile(s.file())), good) {
 		t.Errorf("the backup does not come back: error %v", err)
 	}
 }
 
 // sealed returns the stored bytes for plain.
 func sealed(t *testing.T, plain []byte) []byte {
-	r := must1(seal.NewReader(t.Context(), bytes.NewReader(plain), int64(len(plain)), seal.Options{Level: 19}))
+	r := must.Get(seal.NewReader(t.Context(), bytes.NewReader(plain), int64(len(plain)), seal.Options{Level: 19}))
 	defer r.Close()
-	return must1(io.ReadAll(r))
+	return must.Get(io.ReadAll(r))
 }
 
 // Anybody who can write to the store can write a manifest for a forged object. The content is compared as
@@ -193,7 +194,7 @@ func (c *counter) Write(p []byte) (int, error) {
 // writes at most as much as the manifest says.
 func TestDecompressionIsLimited(t *testing.T) {
 	k := keep(t, 3)
-	enc := must1(zstd.NewWriter(nil))
+	enc := must.Get(zstd.NewWriter(nil))
 	defer enc.Close()
 	k.store.objects[k.data] = enc.EncodeAll(make([]byte, 64<<20), nil)
 	var written counter

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -19,11 +21,11 @@ func newHostFiles(t testing.TB) (*snapshot.Files, []string) {
 	var names []string
 	for name, mode := range map[string]os.FileMode{"ca.crt": 0o644, "ca.key": 0o600} {
 		name = filepath.Join(dir, name)
-		must(os.WriteFile(name, []byte("content of "+filepath.Base(name)), mode))
+		must.Do(os.WriteFile(name, []byte("content of "+filepath.Base(name)), mode))
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	return must1(snapshot.ReadFiles(names...)), names
+	return must.Get(snapshot.ReadFiles(names...)), names
 }
 
 // A backup with files beside the snapshot is copied, verified and removed as a whole.
@@ -43,11 +45,12 @@ func TestFilesBesideTheSnapshot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i, f := range must1(kept.All()) {
-			want := must1(os.ReadFile(names[i]))
-			if f.Name != names[i] || !bytes.Equal(f.Data, want) || f.Mode != must1(os.Stat(names[i])).Mode() || f.UID != os.Getuid() {
-				t.Errorf("%+v, want %s", f, names[i])
-			}
+		for i, f := range must.Get(kept.All()) {
+			want := must.Get(os.ReadFile(names[i]))
+			expect.Equal(t, "name", f.Name, names[i])
+			expect.Equal(t, "content of "+f.Name, f.Data, want)
+			expect.Equal(t, "mode of "+f.Name, f.Mode, must.Get(os.Stat(names[i])).Mode())
+			expect.Equal(t, "owner of "+f.Name, f.UID, os.Getuid())
 		}
 	}
 	wantFiles(s.catalog)
@@ -56,7 +59,7 @@ func TestFilesBesideTheSnapshot(t *testing.T) {
 	}
 
 	other := &snapshot.Catalog{Store: newMemory(), Cluster: "prod", Identities: key.identities}
-	must1(s.catalog.Copy(t.Context(), b, other.Store))
+	must.Get(s.catalog.Copy(t.Context(), b, other.Store))
 	wantFiles(other)
 
 	store := inMemory(t, other.Store)
@@ -71,7 +74,7 @@ func TestFilesBesideTheSnapshot(t *testing.T) {
 		if _, err := damaged.Files(t.Context(), b); !errors.Is(err, fail.ErrVerification) {
 			t.Errorf("%s: %v", name, err)
 		}
-		checks := must1(damaged.VerifyStored(t.Context(), b, newClock().Now))
+		checks := must.Get(damaged.VerifyStored(t.Context(), b, newClock().Now))
 		wantChecks(t, checks, "stored bytes match", "files mismatch")
 		if checks.Err() == nil || checks.ContentErr() != nil {
 			t.Errorf("%s: the snapshot can still be restored: %v", name, checks.ContentErr())
@@ -79,7 +82,7 @@ func TestFilesBesideTheSnapshot(t *testing.T) {
 	}
 	store.objects[object] = good
 	verified, spool, err := damaged.VerifyBackup(t.Context(), b, t.TempDir(), newClock().Now)
-	must(err)
+	must.Do(err)
 	defer spool.Close()
 	wantChecks(t, verified.Checks, "stored bytes match", "files match", "digest match", "structure match", "records match")
 }
@@ -102,7 +105,7 @@ func TestFilesNeedEncryption(t *testing.T) {
 func TestFilesThatCannotBeKept(t *testing.T) {
 	dir := t.TempDir()
 	large := filepath.Join(dir, "large")
-	must(os.WriteFile(large, make([]byte, 4<<20), 0o600))
+	must.Do(os.WriteFile(large, make([]byte, 4<<20), 0o600))
 	for _, name := range []string{dir, large, filepath.Join(dir, "missing")} {
 		if files, err := snapshot.ReadFiles(name); files != nil || !errors.Is(err, fail.ErrUsage) {
 			t.Errorf("%s: %v", name, err)

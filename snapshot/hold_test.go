@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -37,13 +38,14 @@ func (h *holding) backup() *snapshot.Backup {
 func (h *holding) hold() {
 	b := h.backup()
 	h.random++
-	must(h.catalog.Hold(h.Context(), b, snapshot.Hold{Time: h.clock.Now(), Reason: "audit", Etcdha: "v1"}, bytes.NewReader([]byte{0, h.random})))
+	hold := snapshot.Hold{Time: h.clock.Now(), Reason: "audit", Etcdha: "v1"}
+	must.Do(h.catalog.Hold(h.Context(), b, hold, bytes.NewReader([]byte{0, h.random})))
 	h.wantHeld(b, true)
 }
 
 func (h *holding) release() {
 	b := h.backup()
-	must(h.catalog.Release(h.Context(), b, snapshot.Hold{Time: h.clock.Now(), Reason: "over", Etcdha: "v1"}))
+	must.Do(h.catalog.Release(h.Context(), b, snapshot.Hold{Time: h.clock.Now(), Reason: "over", Etcdha: "v1"}))
 	h.wantHeld(b, false)
 }
 
@@ -98,7 +100,7 @@ func TestReleaseEndsOnlyKnownHolds(t *testing.T) {
 	h.hold()
 	seen := h.backup()
 	h.hold()
-	must(h.catalog.Release(t.Context(), seen, snapshot.Hold{Time: h.clock.Now()}))
+	must.Do(h.catalog.Release(t.Context(), seen, snapshot.Hold{Time: h.clock.Now()}))
 	if seen.Held() || !h.backup().Held() {
 		t.Errorf("held %t, in the store %t", seen.Held(), h.backup().Held())
 	}
@@ -110,7 +112,7 @@ func TestManyHoldAndReleaseAtOnce(t *testing.T) {
 	for i := range byte(8) {
 		b := h.backup()
 		people.Go(func() {
-			must(h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, i})))
+			must.Do(h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, i})))
 		})
 	}
 	people.Wait()
@@ -120,7 +122,7 @@ func TestManyHoldAndReleaseAtOnce(t *testing.T) {
 	for range 8 {
 		b := h.backup()
 		people.Go(func() {
-			must(h.catalog.Release(t.Context(), b, snapshot.Hold{Time: h.clock.Now()}))
+			must.Do(h.catalog.Release(t.Context(), b, snapshot.Hold{Time: h.clock.Now()}))
 			if b.Held() {
 				t.Error("a release leaves it held")
 			}
@@ -137,14 +139,14 @@ func TestAHeldBackupIsNotPruned(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, _ := list(t, c)
-	must(c.Hold(t.Context(), backups[0], snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
+	must.Do(c.Hold(t.Context(), backups[0], snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
 	// A damaged hold counts as well, because it was not released.
 	store.objects[keyOf(backups[1].Manifest, "holds/20260101T000000Z-0001-hold.json")] = []byte("{")
 	p := plan(t, c)
 	if days(p, true) != "04 02 01" || !slices.Contains(p.Decisions[3].Reasons, "held") || !slices.Contains(p.Decisions[2].Reasons, "held") {
 		t.Errorf("keeps %s: %+v", days(p, true), p.Decisions)
 	}
-	must(c.Release(t.Context(), backups[0], snapshot.Hold{Time: start}))
+	must.Do(c.Release(t.Context(), backups[0], snapshot.Hold{Time: start}))
 	if p := plan(t, c); days(p, true) != "04 02" {
 		t.Errorf("after the release it keeps %s", days(p, true))
 	}

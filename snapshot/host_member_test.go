@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -64,9 +65,9 @@ func newHostMemberOf(t testing.TB, e *etcd) *hostMember {
 func writeWAL(dir string, member, cluster uint64) {
 	syscall.ForkLock.RLock() // a child of another test would keep the lock of the WAL until its exec
 	defer syscall.ForkLock.RUnlock()
-	must(os.MkdirAll(filepath.Join(dir, "member"), 0o700))
-	ids := must1(proto.Marshal(&pb.Metadata{NodeID: &member, ClusterID: &cluster}))
-	must(must1(wal.Create(zap.NewNop(), filepath.Join(dir, "member", "wal"), ids)).Close())
+	must.Do(os.MkdirAll(filepath.Join(dir, "member"), 0o700))
+	ids := must.Get(proto.Marshal(&pb.Metadata{NodeID: &member, ClusterID: &cluster}))
+	must.Do(must.Get(wal.Create(zap.NewNop(), filepath.Join(dir, "member", "wal"), ids)).Close())
 }
 
 // log writes a request to the WAL.
@@ -75,13 +76,13 @@ func (h *hostMember) log(r *pb.AlarmRequest) {
 	defer h.logging.Unlock()
 	syscall.ForkLock.RLock() // as in writeWAL
 	defer syscall.ForkLock.RUnlock()
-	log := must1(wal.Open(zap.NewNop(), filepath.Join(h.dir, "member", "wal"), new(walpb.Snapshot)))
+	log := must.Get(wal.Open(zap.NewNop(), filepath.Join(h.dir, "member", "wal"), new(walpb.Snapshot)))
 	defer log.Close()
 	_, _, entries, err := log.ReadAll()
-	must(err)
+	must.Do(err)
 	index, term := uint64(len(entries)+1), uint64(1)
-	request := must1(proto.Marshal(&pb.InternalRaftRequest{Alarm: r}))
-	must(log.Save(&raftpb.HardState{Term: &term, Commit: &index}, []*raftpb.Entry{{Term: &term, Index: &index, Data: request}}))
+	request := must.Get(proto.Marshal(&pb.InternalRaftRequest{Alarm: r}))
+	must.Do(log.Save(&raftpb.HardState{Term: &term, Commit: &index}, []*raftpb.Entry{{Term: &term, Index: &index, Data: request}}))
 }
 
 // stream sends a snapshot from one transaction. Before that, it keeps a copy from another transaction with
@@ -93,8 +94,8 @@ func (h *hostMember) stream(to snapshotStream) error {
 	defer snap.Close()
 	var copied bytes.Buffer
 	copied.Grow(int(twin.Size())) // quickly, because the save waits
-	must1(twin.WriteTo(&copied))
-	must(twin.Close())
+	must.Get(twin.WriteTo(&copied))
+	must.Do(twin.Close())
 	h.sent = dbtest.Seal(copied.Bytes())
 	return sendLive(to, snap)
 }
@@ -190,11 +191,11 @@ func wantSameBuckets(t testing.TB, got, want []byte) {
 func buckets(t testing.TB, snapshot []byte) map[string]string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "db")
-	must(os.WriteFile(name, dbtest.Unseal(snapshot), 0o600))
-	db := must1(bolt.Open(name, 0o600, &bolt.Options{ReadOnly: true}))
+	must.Do(os.WriteFile(name, dbtest.Unseal(snapshot), 0o600))
+	db := must.Get(bolt.Open(name, 0o600, &bolt.Options{ReadOnly: true}))
 	defer db.Close()
 	all := make(map[string]string)
-	must(db.View(func(tx *bolt.Tx) error {
+	must.Do(db.View(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 			h := sha256.New()
 			err := b.ForEach(func(k, v []byte) error {

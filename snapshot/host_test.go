@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -42,7 +43,7 @@ func TestACopyOfTheDBFileEqualsTheStream(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s", err, log)
 		}
-		copied := must1(os.ReadFile(s.file()))
+		copied := must.Get(os.ReadFile(s.file()))
 		if len(copied) != len(h.sent) {
 			t.Errorf("%d bytes, the member sends %d", len(copied), len(h.sent))
 		}
@@ -71,7 +72,7 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 		spoil  func(*hostMember)
 		reason string
 	}{
-		{"the file is missing", func(h *hostMember) { must(os.Remove(h.Path)) }, "no such file or directory"},
+		{"the file is missing", func(h *hostMember) { must.Do(os.Remove(h.Path)) }, "no such file or directory"},
 		{"the file is an old copy", replaceDB(func(h *hostMember, db []byte) []byte {
 			h.write(1)
 			return db
@@ -103,14 +104,14 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 			if err != nil || !strings.Contains(log, "stopped copying the db file") || !strings.Contains(log, test.reason) {
 				t.Fatalf("error %v, log %s", err, log)
 			}
-			wantSameBuckets(t, must1(os.ReadFile(s.file())), h.sent)
+			wantSameBuckets(t, must.Get(os.ReadFile(s.file())), h.sent)
 		})
 	}
 }
 
 // restarts ends a stream that has begun.
 func restarts(h *hostMember, s snapshotStream) error {
-	must(sends(h.etcd.Snapshot()[:200<<10])(s))
+	must.Do(sends(h.etcd.Snapshot()[:200<<10])(s))
 	return status.Error(codes.Unavailable, "the member ends")
 }
 
@@ -118,8 +119,8 @@ func restarts(h *hostMember, s snapshotStream) error {
 func replaceDB(with func(h *hostMember, db []byte) []byte) func(*hostMember) {
 	return func(h *hostMember) {
 		db := with(h, h.copied())
-		must(os.Remove(h.Path)) // the member keeps the removed file open
-		must(os.WriteFile(h.Path, db, 0o600))
+		must.Do(os.Remove(h.Path)) // the member keeps the removed file open
+		must.Do(os.WriteFile(h.Path, db, 0o600))
 	}
 }
 
@@ -129,7 +130,7 @@ func withAnotherPage(_ *hostMember, db []byte) []byte { return flipped(db, 600<<
 // With --from host, a save does not fall back to the stream.
 func TestASaveFromTheHostOnly(t *testing.T) {
 	h := newHostMember(t)
-	h.beforeSave = func(*saving) { must(os.Remove(h.Path)) }
+	h.beforeSave = func(*saving) { must.Do(os.Remove(h.Path)) }
 	s, _, err := h.save(t, snapshot.FromHost)
 	if !errors.Is(err, fs.ErrNotExist) || h.snapshots.Load() != 1 {
 		t.Errorf("%d snapshots, error %v", h.snapshots.Load(), err)
@@ -152,7 +153,7 @@ func TestWithoutALeaderTheHashProvesTheCopy(t *testing.T) {
 			}
 			s := newSaving(t, h.fakeMember, "file")
 			s.options.Emergency = true
-			s.options.Member = must1(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromHost), true))
+			s.options.Member = must.Get(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromHost), true))
 			_, err := s.save()
 			if (err == nil) != (future == nil) || err != nil && !strings.Contains(err.Error(), "cannot confirm that the db file") {
 				t.Errorf("error %v", err)
@@ -198,7 +199,7 @@ func TestADeadStoreDoesNotDelayTheStreamAfterADoubtfulCopy(t *testing.T) {
 	if !hasFile || err == nil || !strings.Contains(err.Error(), "to abort a cancelled upload") {
 		t.Fatalf("saved %+v, error %v", saved, err)
 	}
-	wantSameBuckets(t, must1(os.ReadFile(s.file())), h.sent)
+	wantSameBuckets(t, must.Get(os.ReadFile(s.file())), h.sent)
 }
 
 // doubtful copies cannot be proven.
@@ -211,7 +212,7 @@ var doubtful = map[string]func(*hostMember){
 func savingFromHost(t *testing.T, h *hostMember, spoil func(*hostMember)) *saving {
 	s := newSaving(t, h.fakeMember, "file and store")
 	s.options.LiveHash = snapshot.LiveOff // it would find the difference
-	s.options.Member = must1(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromAuto), false))
+	s.options.Member = must.Get(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromAuto), false))
 	spoil(h)
 	return s
 }
@@ -243,7 +244,7 @@ func TestNotCopiedFromHost(t *testing.T) {
 		{"no data directory", func(_ *hostMember, o *snapshot.Host) { o.DataDir += "-missing" }, "no such file or directory", true},
 		{"the data of another member", func(_ *hostMember, o *snapshot.Host) { writeWAL(o.DataDir+"-2", 9, clusterID); o.DataDir += "-2" }, "belongs to member 9 of cluster c1", true},
 		{"the data of a clone", func(h *hostMember, o *snapshot.Host) {
-			must(os.CopyFS(o.DataDir+"-clone", os.DirFS(o.DataDir)))
+			must.Do(os.CopyFS(o.DataDir+"-clone", os.DirFS(o.DataDir)))
 			o.DataDir += "-clone"
 		}, "another member is writing", true},
 		{"a small db", func(h *hostMember, _ *snapshot.Host) { h.status.DbSize = 15 << 20 }, "the db is too small",
@@ -258,7 +259,7 @@ func TestNotCopiedFromHost(t *testing.T) {
 			auto.DataDir = only.DataDir
 			var logged syncBuffer
 			log := slog.New(slog.NewTextHandler(&logged, nil))
-			connected := must1(snapshot.Connect(t.Context(), config(h.url, other.url), log))
+			connected := must.Get(snapshot.Connect(t.Context(), config(h.url, other.url), log))
 			defer connected.Close()
 			if _, err := connected.ChooseOnHost(t.Context(), only, false); err == nil || !strings.Contains(err.Error()+logged.String(), test.reason) {
 				t.Errorf("from the host only: %v", err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/storagetest"
 )
@@ -30,7 +31,7 @@ func TestIndexReadsNoObjects(t *testing.T) {
 	if before.ID != b.ID || before.Lineage != b.Cluster.Lineage || before.Records != 0 || !ok || !began.Equal(b.Started) {
 		t.Errorf("%+v, begun %v", before, began)
 	}
-	must(c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: passed}))
+	must.Do(c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: passed}))
 	after := index()
 	if after.Records != 1 || after.Newest == before.Newest || !after.ReportedAt(snapshot.ReportVerification).Equal(start) || !after.ReportedAt(snapshot.ReportRehearsal).IsZero() {
 		t.Errorf("%+v", after)
@@ -42,7 +43,7 @@ func TestIndexReadsNoObjects(t *testing.T) {
 	if gone, err := c.Gone(t.Context(), b); gone || err != nil {
 		t.Errorf("gone: %t, %v", gone, err)
 	}
-	must(store.Delete(t.Context(), "prod/"+b.Cluster.Lineage+"/snapshots/"+b.ID+"/manifest.json"))
+	must.Do(store.Delete(t.Context(), "prod/"+b.Cluster.Lineage+"/snapshots/"+b.ID+"/manifest.json"))
 	if gone, err := c.Gone(t.Context(), b); !gone || err != nil {
 		t.Errorf("gone: %t, %v", gone, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -27,10 +28,10 @@ func TestJobRecords(t *testing.T) {
 		return snapshot.JobRecord{Job: "verify", Slot: start.UTC().Add(time.Duration(hours) * time.Hour)}
 	}
 	for _, hours := range []int{1, 0, 2} {
-		must(c.AddJobRecord(t.Context(), at(hours), ran{1, "passed"}))
+		must.Do(c.AddJobRecord(t.Context(), at(hours), ran{1, "passed"}))
 	}
-	must(c.AddJobRecord(t.Context(), snapshot.JobRecord{Job: "verify-sample", Slot: start}, ran{1, "another job"}))
-	must(c.AddJobRecord(t.Context(), at(1), ran{1, "passed"})) // as after a lost answer
+	must.Do(c.AddJobRecord(t.Context(), snapshot.JobRecord{Job: "verify-sample", Slot: start}, ran{1, "another job"}))
+	must.Do(c.AddJobRecord(t.Context(), at(1), ran{1, "passed"})) // as after a lost answer
 	if err := c.AddJobRecord(t.Context(), at(1), ran{1, "failed"}); !errors.Is(err, storage.ErrExist) {
 		t.Errorf("another record for the slot: %v", err)
 	}
@@ -53,7 +54,7 @@ func TestJobRecords(t *testing.T) {
 	if err := c.ReadJobRecord(t.Context(), at(1), &got); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), key) {
 		t.Errorf("damaged: %v", err)
 	}
-	must(c.RemoveJobRecord(t.Context(), at(1)))
+	must.Do(c.RemoveJobRecord(t.Context(), at(1)))
 	if all, err := c.JobRecords(t.Context(), "verify"); err != nil {
 		t.Errorf("records %v, %v", all, err)
 	} else if !reflect.DeepEqual(all, []snapshot.JobRecord{at(0), at(2)}) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -123,13 +124,13 @@ func TestLeftoverIsCheckedAgain(t *testing.T) {
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)
 	carryOut(t, p)
-	must(p.Leftovers[0].Remove(t.Context())) // removed by somebody else before
+	must.Do(p.Leftovers[0].Remove(t.Context())) // removed by somebody else before
 }
 
 // An interrupted removal leaves nothing that is listed, and the next prune completes it.
 func TestInterruptedRemoval(t *testing.T) {
 	v := newVault(t, true)
-	must(v.catalog(v.store).Release(t.Context(), v.backups[0], snapshot.Hold{Time: start}))
+	must.Do(v.catalog(v.store).Release(t.Context(), v.backups[0], snapshot.Hold{Time: start}))
 	whole := inMemory(t, v.store)
 	for nth := 1; ; nth++ {
 		store, n := whole.clone(), 0
@@ -139,7 +140,7 @@ func TestInterruptedRemoval(t *testing.T) {
 			}
 			return store.Delete(ctx, key)
 		}}, Cluster: "prod"}
-		p := must1(c.PlanPrune(t.Context(), lastOne, later(10)))
+		p := must.Get(c.PlanPrune(t.Context(), lastOne, later(10)))
 		d := p.Remove()[0]
 		err := apply(t.Context(), p, d)
 		if err == nil {
@@ -156,7 +157,7 @@ func TestInterruptedRemoval(t *testing.T) {
 			t.Errorf("interrupted at %d: %d backups, problems %v", nth, len(backups), problems)
 		}
 		sound := v.catalog(store)
-		carryOut(t, must1(sound.PlanPrune(t.Context(), lastOne, later(12))))
+		carryOut(t, must.Get(sound.PlanPrune(t.Context(), lastOne, later(12))))
 		if left := len(store.keys()); left != len(v.names()) {
 			t.Errorf("interrupted at %d: left are %q", nth, store.keys())
 		}

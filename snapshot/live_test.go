@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -88,7 +89,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 	}
 	t.Run("and the second answer fits", func(t *testing.T) {
 		e, v := compacted(t)
-		if first := must1(e.hashKV(8)); first.CompactRevision != 4 {
+		if first := must.Get(e.hashKV(8)); first.CompactRevision != 4 {
 			t.Fatalf("etcd answers with compact revision %d, so the cache was not used", first.CompactRevision)
 		}
 		member := newSource(t, e)
@@ -139,7 +140,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 func TestAMemberThatHoldsSomethingElse(t *testing.T) {
 	e := newKubernetes(t)
 	v := verified(t, dbtest.Replace(t, e.Snapshot(), "one, changed", "one, damaged"))
-	want := fmt.Sprintf("%08x on m1", must1(e.hashKV(8)).Hash)
+	want := fmt.Sprintf("%08x on m1", must.Get(e.hashKV(8)).Hash)
 	got := live(t, v, newSource(t, e))
 	if got.Verdict != snapshot.Mismatch || !strings.Contains(got.Detail, want) || !strings.Contains(got.Detail, "HashKV at revision 8 is ") {
 		t.Errorf("%+v", got)

@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -82,14 +83,14 @@ func TestWhenABackupWasExamined(t *testing.T) {
 	examined := func() time.Time {
 		backups, _ := list(t, c)
 		at, err := c.Examined(t.Context(), backups[0], snapshot.ReportVerification)
-		must(err)
+		must.Do(err)
 		return at
 	}
 	add := func(at time.Time) {
 		backups, _ := list(t, c)
 		r := proven
 		r.Time = at
-		must(c.AddReport(t.Context(), backups[0], r))
+		must.Do(c.AddReport(t.Context(), backups[0], r))
 	}
 	if at := examined(); !at.IsZero() {
 		t.Errorf("never: %v", at)

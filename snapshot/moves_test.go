@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
@@ -58,10 +59,10 @@ func storeOfMembers(members ...string) *memory {
 
 // namedDays returns the days of the backups that a restore of latest names because of a move.
 func namedDays(t *testing.T, c *snapshot.Catalog) string {
-	latest := must1(c.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})).Backup
+	latest := must.Get(c.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})).Backup
 
 	var named []string
-	for _, b := range c.BeforeMoves(t.Context(), must1(c.Index(t.Context())), latest) {
+	for _, b := range c.BeforeMoves(t.Context(), must.Get(c.Index(t.Context())), latest) {
 		named = append(named, b.Started.Format("02"))
 	}
 	return strings.Join(named, " ")
@@ -109,7 +110,7 @@ func TestChangesOfMembersNeitherMakeNorHideAMove(t *testing.T) {
 	} {
 		catalog := &snapshot.Catalog{Store: storeOfMembers(c.members...), Cluster: "prod"}
 		for day := 10; day <= 11; day++ {
-			p := must1(catalog.PlanPrune(t.Context(), lastOne, inJanuary(day)))
+			p := must.Get(catalog.PlanPrune(t.Context(), lastOne, inJanuary(day)))
 			carryOut(t, p)
 
 			if kept, named := days(p, true), namedDays(t, catalog); kept != c.kept || named != c.named {
@@ -155,8 +156,8 @@ func TestTheSuspiciousBackupsOfBothMachinesAreNamed(t *testing.T) {
 			m.Suspicious, m.Cluster.Lineage = "empty", fmt.Sprintf("%s-%08d", m.Cluster.ID, day)
 		}
 	})}
-	trusted := must1(catalog.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})).Backup
-	named := catalog.BeforeMoves(t.Context(), must1(catalog.Index(t.Context())), trusted)
+	trusted := must.Get(catalog.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})).Backup
+	named := catalog.BeforeMoves(t.Context(), must.Get(catalog.Index(t.Context())), trusted)
 	if trusted.Started.Day() != 1 || len(named) != 2 {
 		t.Errorf("beside %s, %d backups are named", trusted.ID, len(named))
 	}
@@ -184,12 +185,12 @@ func TestTheLastBackupBeforeAMoveStays(t *testing.T) {
 		{"aabb", suspicious, 10, "04 02 01"},
 	} {
 		catalog := &snapshot.Catalog{Store: moving(c.addresses, c.change), Cluster: "prod"}
-		p := must1(catalog.PlanPrune(t.Context(), lastOne, inJanuary(c.day)))
+		p := must.Get(catalog.PlanPrune(t.Context(), lastOne, inJanuary(c.day)))
 		if got := days(p, true); got != c.kept {
 			t.Errorf("%s on day %d: %s stay, want %s", c.addresses, c.day, got, c.kept)
 		}
 		carryOut(t, p)
-		if again := must1(catalog.PlanPrune(t.Context(), lastOne, inJanuary(c.day))); len(again.Remove()) > 0 {
+		if again := must.Get(catalog.PlanPrune(t.Context(), lastOne, inJanuary(c.day))); len(again.Remove()) > 0 {
 			t.Errorf("%s on day %d: a second prune removes %s", c.addresses, c.day, days(again, false))
 		}
 	}
@@ -200,12 +201,12 @@ func TestTheLastBackupBeforeAMoveHoldsNoChanges(t *testing.T) {
 	log := &changelog.Log{Store: store, Cluster: "prod", Lineage: life}
 	for day := 1; day <= 4; day++ {
 		h := changelog.Header{First: int64(10*day + 1), Last: int64(10 * day), Since: inJanuary(day), Until: inJanuary(day)}
-		must(log.Append(t.Context(), must1(log.Index(t.Context())).End, &changelog.Segment{Header: h}, seal.Options{}, nil))
+		must.Do(log.Append(t.Context(), must.Get(log.Index(t.Context())).End, &changelog.Segment{Header: h}, seal.Options{}, nil))
 	}
 	catalog, policy := &snapshot.Catalog{Store: store, Cluster: "prod"}, lastOne
 	for _, policy.Last = range []int{1, 2} {
-		got := must1(catalog.PlanPrune(t.Context(), policy, inJanuary(10))).Changes
-		afterAMonth := must1(catalog.PlanPrune(t.Context(), policy, inJanuary(40))).Changes
+		got := must.Get(catalog.PlanPrune(t.Context(), policy, inJanuary(10))).Changes
+		afterAMonth := must.Get(catalog.PlanPrune(t.Context(), policy, inJanuary(40))).Changes
 		if got == nil || got.Name != afterAMonth.Name {
 			t.Errorf("with the last %d, %v goes, want %s", policy.Last, got, afterAMonth.Name)
 		}
@@ -218,12 +219,12 @@ func TestAnExpiredLineageKeepsItsLastBackupAfterAMove(t *testing.T) {
 		r.commit(atAddress(b.Manifest, 'a'))
 	}
 	r.commit(atAddress(r.successor, 'b'))
-	p := must1(r.catalog.PlanPrune(t.Context(), r.policy, inJanuary(21)))
+	p := must.Get(r.catalog.PlanPrune(t.Context(), r.policy, inJanuary(21)))
 	carryOut(t, p)
 	if r.left() != "04" || !strings.Contains(p.Others[0].Reason, "addresses changed") {
 		t.Errorf("%q is left: %+v", r.left(), p.Others)
 	}
-	if carryOut(t, must1(r.catalog.PlanPrune(t.Context(), r.policy, inJanuary(40)))); r.left() != "" {
+	if carryOut(t, must.Get(r.catalog.PlanPrune(t.Context(), r.policy, inJanuary(40)))); r.left() != "" {
 		t.Errorf("%q is left after a month", r.left())
 	}
 }
@@ -234,7 +235,7 @@ func TestALineageWithASlowClockDoesNotExpire(t *testing.T) {
 	newest := r.backups[3].Manifest
 	newest.Origin = &snapshot.Origin{Ahead: map[string]time.Time{r.successor.Cluster.Lineage: r.successor.Started}}
 	r.commit(newest)
-	if carryOut(t, must1(r.catalog.PlanPrune(t.Context(), r.policy, today))); r.left() != wholeLineage {
+	if carryOut(t, must.Get(r.catalog.PlanPrune(t.Context(), r.policy, today))); r.left() != wholeLineage {
 		t.Errorf("%q is left", r.left())
 	}
 }
@@ -255,8 +256,8 @@ func TestAFailedBackupReplacesNoOther(t *testing.T) {
 		backups, _ := list(t, catalog)
 		failed := proven
 		failed.Checks = snapshot.Checks{{Name: snapshot.RungDigest, Verdict: snapshot.Mismatch}}
-		must(catalog.AddReport(t.Context(), backups[1], failed))
-		if got := days(must1(catalog.PlanPrune(t.Context(), lastOne, inJanuary(10))), true); got != kept {
+		must.Do(catalog.AddReport(t.Context(), backups[1], failed))
+		if got := days(must.Get(catalog.PlanPrune(t.Context(), lastOne, inJanuary(10))), true); got != kept {
 			t.Errorf("%s stay, want %s", got, kept)
 		}
 	}
@@ -293,7 +294,7 @@ func TestAMoveIsFoundInAStoreThatNobodyPrunes(t *testing.T) {
 	}
 	counted := &metered{Store: store}
 	c := &snapshot.Catalog{Store: counted, Cluster: "prod"}
-	last := c.BeforeMoves(t.Context(), must1(c.Index(t.Context())), &snapshot.Backup{Manifest: newest})
+	last := c.BeforeMoves(t.Context(), must.Get(c.Index(t.Context())), &snapshot.Backup{Manifest: newest})
 	if len(last) != 1 || last[0].ID != want || counted.opened.Load() > 200 {
 		t.Errorf("found %v in %d manifests, want %s", last, counted.opened.Load(), want)
 	}

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -40,14 +41,14 @@ func newTwins(t *testing.T) twins {
 func (t twins) start(disk string) {
 	t.cluster.Kill()
 	m := t.cluster.Members[0]
-	must(os.RemoveAll(m.DataDir))
-	must(os.Symlink(disk, m.DataDir))
-	must(t.cluster.Start(t.Context()))
+	must.Do(os.RemoveAll(m.DataDir))
+	must.Do(os.Symlink(disk, m.DataDir))
+	must.Do(t.cluster.Start(t.Context()))
 }
 
 // put writes keys, and returns the last revision.
 func (t twins) put(prefix string, keys int) (revision int64) {
-	client := must1(t.cluster.Config().Dial(t.cluster.Members[0].ClientURL))
+	client := must.Get(t.cluster.Config().Dial(t.cluster.Members[0].ClientURL))
 	defer client.Close()
 	for i := range keys {
 		revision = wait.Etcd(t, func(ctx context.Context) (*clientv3.PutResponse, error) {
@@ -58,14 +59,14 @@ func (t twins) put(prefix string, keys int) (revision int64) {
 }
 
 func (t twins) member() *snapshot.Member {
-	live := must1(snapshot.Connect(t.Context(), t.cluster.Config(), discard))
+	live := must.Get(snapshot.Connect(t.Context(), t.cluster.Config(), discard))
 	t.Cleanup(live.Close)
-	return must1(live.Choose(t.Context(), false))
+	return must.Get(live.Choose(t.Context(), false))
 }
 
 // save takes a backup that is dated later by some time.
 func (t twins) save(later time.Duration) *snapshot.Backup {
-	return must1(snapshot.Save(t.Context(), snapshot.SaveOptions{
+	return must.Get(snapshot.Save(t.Context(), snapshot.SaveOptions{
 		Member: t.member(), Catalogs: []*snapshot.Catalog{t.catalog},
 		SpoolDir: t.TempDir(), Now: func() time.Time { return time.Now().Add(later) }, Random: rand.Reader, Log: discard,
 	})).Stores[0].Backup
@@ -75,9 +76,9 @@ func (t twins) save(later time.Duration) *snapshot.Backup {
 func (t twins) run(disk, prefix string, keys int) *snapshot.Backup {
 	t.start(disk)
 	defer t.cluster.Kill()
-	client := must1(t.cluster.Config().Dial(t.cluster.Members[0].ClientURL))
+	client := must.Get(t.cluster.Config().Dial(t.cluster.Members[0].ClientURL))
 	defer client.Close()
-	must1(client.Compact(t.Context(), t.put(prefix, keys), clientv3.WithCompactPhysical()))
+	must.Get(client.Compact(t.Context(), t.put(prefix, keys), clientv3.WithCompactPhysical()))
 	return t.save(0)
 }
 
@@ -85,7 +86,7 @@ func (t twins) run(disk, prefix string, keys int) *snapshot.Backup {
 func (t twins) fork() (original, clone string) {
 	original, clone = t.TempDir(), t.TempDir()
 	t.run(original, "/base/", 5)
-	must(os.CopyFS(clone, os.DirFS(original)))
+	must.Do(os.CopyFS(clone, os.DirFS(original)))
 	return original, clone
 }
 
@@ -113,7 +114,7 @@ func TestContentKeepsClonesApart(t *testing.T) {
 	}
 	slow := *both.catalog
 	slow.Connect = func(context.Context) (*snapshot.Cluster, error) { return nil, context.DeadlineExceeded }
-	counters := answers(must1(strconv.ParseUint(ours.Cluster.ID, 16, 64)), 99, 9999)
+	counters := answers(must.Get(strconv.ParseUint(ours.Cluster.ID, 16, 64)), 99, 9999)
 	if b, err := slow.Resolve(t.Context(), snapshot.Latest, counters); !errors.As(err, &several) {
 		t.Errorf("the counters of a slow member choose a twin: %v, %v", b, err)
 	}
@@ -147,7 +148,7 @@ func TestACloneTakesOverTheLineage(t *testing.T) {
 			theirs := both.save(c.later)
 			both.start(original)
 			both.put(c.ours, c.writes)
-			own := must1(both.catalog.Whose(t.Context(), both.member(), nil))
+			own := must.Get(both.catalog.Whose(t.Context(), both.member(), nil))
 			if own.Newest != nil || own.IsOther(theirs.Cluster.Lineage) != c.isNoticed {
 				t.Errorf("ownership: %+v", own)
 			}
@@ -174,7 +175,7 @@ func TestACloneDoesNotPruneTheLineageThatItTookOver(t *testing.T) {
 	both.catalog.Connect = func(ctx context.Context) (*snapshot.Cluster, error) {
 		return snapshot.Connect(ctx, both.cluster.Config(), discard)
 	}
-	plan := must1(both.catalog.PlanPrune(t.Context(), retention.Policy{Last: 1, Location: time.UTC}, time.Now().Add(time.Hour)))
+	plan := must.Get(both.catalog.PlanPrune(t.Context(), retention.Policy{Last: 1, Location: time.UTC}, time.Now().Add(time.Hour)))
 	if removed := plan.Remove(); len(plan.Decisions) != 4 || len(removed) != 1 || removed[0].Backup.ID != own.ID {
 		t.Errorf("decisions: %+v", plan.Decisions)
 	}
@@ -211,13 +212,13 @@ func TestALaterTermInTheLineage(t *testing.T) {
 	both.start(disk)
 	theirs, m := *both.save(-time.Minute).Manifest, both.member()
 	m.Status = outdated
-	if own := must1(both.catalog.Whose(t.Context(), m, nil)); len(own.Others) > 0 {
+	if own := must.Get(both.catalog.Whose(t.Context(), m, nil)); len(own.Others) > 0 {
 		t.Error("a status from before an election makes the cluster its own clone")
 	}
 	theirs.RaftTerm, theirs.Started = theirs.RaftTerm+1, theirs.Started.Add(time.Second)
 	theirs.ID = theirs.Started.Format("20060102T150405Z") + "-r6-beef"
 	both.catalog.Store.(*memory).commit(&theirs)
-	if own := must1(both.catalog.Whose(t.Context(), both.member(), nil)); !own.IsOther(theirs.Cluster.Lineage) {
+	if own := must.Get(both.catalog.Whose(t.Context(), both.member(), nil)); !own.IsOther(theirs.Cluster.Lineage) {
 		t.Error("the backup of a clone counts")
 	}
 }
@@ -236,7 +237,7 @@ func TestMarksHaveTheNewestKeysOfEachRange(t *testing.T) {
 		t.Errorf("marks: %s", got)
 	}
 	both.put("/registry/leases/", 30)
-	if own := must1(both.catalog.Whose(t.Context(), both.member(), nil)); own.Newest == nil {
+	if own := must.Get(both.catalog.Whose(t.Context(), both.member(), nil)); own.Newest == nil {
 		t.Error("later changes make the cluster differ from its backup")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -48,7 +49,7 @@ func (r *ranged) ReadRange(ctx context.Context, key string, p []byte, offset int
 
 // records returns the records of a history.
 func records(t testing.TB, db *dbfile.File, from int64) (all []string) {
-	must(db.ForEachRecord(t.Context(), from, func(r dbfile.Record) error {
+	must.Do(db.ForEachRecord(t.Context(), from, func(r dbfile.Record) error {
 		all = append(all, fmt.Sprintf("%d %s %x", r.Main, r.Key, r.Value))
 		return nil
 	}))
@@ -57,13 +58,13 @@ func records(t testing.TB, db *dbfile.File, from int64) (all []string) {
 
 // lockedIdentity returns an identity with a passphrase that nobody types.
 func lockedIdentity(t testing.TB) *seal.Identities {
-	recipient := must1(age.NewScryptRecipient("passphrase"))
+	recipient := must.Get(age.NewScryptRecipient("passphrase"))
 	recipient.SetWorkFactor(1)
 	var content bytes.Buffer
-	must(must1(age.Encrypt(&content, recipient)).Close())
+	must.Do(must.Get(age.Encrypt(&content, recipient)).Close())
 	name, ids := filepath.Join(t.TempDir(), "identity"), new(seal.Identities)
-	must(os.WriteFile(name, content.Bytes(), 0o600))
-	must(ids.AddFile(name, nil))
+	must.Do(os.WriteFile(name, content.Bytes(), 0o600))
+	must.Do(ids.AddFile(name, nil))
 	return ids
 }
 
@@ -89,10 +90,10 @@ func TestOnlyTheHistoryIsRead(t *testing.T) {
 	b := s.mustSave().Stores[0].Backup
 	store := newRanged(s.catalog.Store)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod", Identities: key.identities}
-	h := must1(c.OpenHistory(t.Context(), b, t.TempDir()))
+	h := must.Get(c.OpenHistory(t.Context(), b, t.TempDir()))
 	store.gone = true
 	stream := e.Snapshot()
-	whole := must1(dbfile.Open(bytes.NewReader(stream), int64(len(stream))))
+	whole := must.Get(dbfile.Open(bytes.NewReader(stream), int64(len(stream))))
 	if got, want := records(t, h.DB, b.CompactRevision+1), records(t, whole, b.CompactRevision+1); len(want) != 101 {
 		t.Errorf("%d records, want %d", len(got), len(want))
 	} else if diff := cmp.Diff(want, got); diff != "" {
@@ -101,7 +102,7 @@ func TestOnlyTheHistoryIsRead(t *testing.T) {
 	if h.Read != store.read || store.read > b.Stored.Size/4 {
 		t.Errorf("%d bytes were read of %d, and %d counted", store.read, b.Stored.Size, h.Read)
 	}
-	must(h.Close())
+	must.Do(h.Close())
 
 	store.gone = false
 	another := *b.Manifest

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -41,14 +42,14 @@ func TestTwoPrunesLeaveABackupOfEachDay(t *testing.T) {
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	daily := lastOne
 	daily.Daily = 25
-	p := must1(c.PlanPrune(t.Context(), daily, today))
+	p := must.Get(c.PlanPrune(t.Context(), daily, today))
 	var removed []string
 	err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{Done: func(name string, err error) {
 		if err == nil {
 			removed = append(removed, name)
 		}
 		if len(removed) == 3 { // the removals of the 6th have not begun
-			must(store.Delete(t.Context(), keyOf(manifestAt("20260106T020000Z"), "manifest.json")))
+			must.Do(store.Delete(t.Context(), keyOf(manifestAt("20260106T020000Z"), "manifest.json")))
 		}
 	}})
 	if !errors.Is(err, snapshot.ErrChanged) || len(removed) < 3 || len(removed) == 25 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -58,7 +59,8 @@ func TestWhatCountsAsVerified(t *testing.T) {
 			c := &snapshot.Catalog{Store: january(), Cluster: "prod"}
 			backups, _ := list(t, c)
 			for i, r := range test.reports {
-				must(c.AddReport(t.Context(), backups[1], snapshot.Report{Kind: r.kind, Time: start.Add(time.Duration(i) * time.Hour), Checks: r.checks}))
+				report := snapshot.Report{Kind: r.kind, Time: start.Add(time.Duration(i) * time.Hour), Checks: r.checks}
+				must.Do(c.AddReport(t.Context(), backups[1], report))
 			}
 			p := plan(t, c)
 			reasons := strings.Join(p.Decisions[2].Reasons, ", ")
@@ -124,7 +126,7 @@ func TestLockedReportKeepsNoBackup(t *testing.T) {
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, _ := list(t, c)
 	for _, b := range backups {
-		must(c.AddReport(t.Context(), b, proven))
+		must.Do(c.AddReport(t.Context(), b, proven))
 	}
 	report := store.clone().keys()
 	report = slices.DeleteFunc(report, func(key string) bool { return !strings.Contains(key, backups[0].ID+"/reports/") })
@@ -157,7 +159,7 @@ func TestChangesSinceThePlan(t *testing.T) {
 	first := manifestAt("20260101T000000Z")
 	for text, change := range map[string]func(*lockable, *snapshot.Catalog, *snapshot.Backup){
 		"held": func(_ *lockable, c *snapshot.Catalog, b *snapshot.Backup) {
-			must(c.Hold(t.Context(), b, snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
+			must.Do(c.Hold(t.Context(), b, snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
 		},
 		"locked, GOVERNANCE": func(l *lockable, _ *snapshot.Catalog, _ *snapshot.Backup) {
 			l.locks = map[string]string{keyOf(first, "manifest.json"): "GOVERNANCE"}
@@ -166,7 +168,7 @@ func TestChangesSinceThePlan(t *testing.T) {
 			l.objects[keyOf(first, "holds/20260201T000000Z-0001-accept.json")] = []byte("{}")
 		},
 		"verified or rehearsed": func(_ *lockable, c *snapshot.Catalog, b *snapshot.Backup) {
-			must(c.AddReport(t.Context(), b, proven))
+			must.Do(c.AddReport(t.Context(), b, proven))
 		},
 	} {
 		t.Run(text, func(t *testing.T) {
@@ -189,7 +191,7 @@ func TestChangesSinceThePlan(t *testing.T) {
 			if diff := cmp.Diff(before, store.objects); diff != "" {
 				t.Errorf("objects that are left (-want +got):\n%s", diff)
 			}
-			must(apply(t.Context(), p, remove[1])) // the other decisions are still valid
+			must.Do(apply(t.Context(), p, remove[1])) // the other decisions are still valid
 		})
 	}
 }

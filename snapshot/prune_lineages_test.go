@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -30,7 +31,7 @@ func newRestored(t *testing.T) *restored {
 	r.successor.Cluster.Lineage, r.policy.Lineages = "c1-bbbbbbbb", 14*24*time.Hour
 	r.commitWhole(r.successor)
 	r.backups, _ = list(t, r.catalog)
-	must(r.catalog.AddReport(t.Context(), r.backups[4], proven))
+	must.Do(r.catalog.AddReport(t.Context(), r.backups[4], proven))
 	r.capture(t, r.backups[3].Finished)
 	return r
 }
@@ -38,7 +39,7 @@ func newRestored(t *testing.T) *restored {
 func (r *restored) capture(t *testing.T, at time.Time) {
 	log := &changelog.Log{Store: r.memory, Cluster: "prod", Lineage: life}
 	s := &changelog.Segment{Header: changelog.Header{First: 9, Last: 8, Since: at, Until: at}}
-	must(log.Append(t.Context(), must1(log.Index(t.Context())).End, s, seal.Options{}, nil))
+	must.Do(log.Append(t.Context(), must.Get(log.Index(t.Context())).End, s, seal.Options{}, nil))
 }
 
 // left returns what the earlier lineage has: "log", and the days of its backups.
@@ -72,12 +73,12 @@ func TestEarlierLineagesExpire(t *testing.T) {
 		"unreadable manifest":  {func(r *restored) { r.objects[keyOf(r.backups[3].Manifest, "manifest.json")] = nil }, wholeLineage},
 		"damaged changes":      {func(r *restored) { r.objects[r.key(t, "000000000001")] = nil }, wholeLineage},
 		"held": {func(r *restored) {
-			must(r.catalog.Hold(t.Context(), r.backups[1], snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
+			must.Do(r.catalog.Hold(t.Context(), r.backups[1], snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
 		}, "log 02"},
 	} {
 		r := newRestored(t)
 		c.change(r)
-		carryOut(t, must1(r.catalog.PlanPrune(t.Context(), r.policy, today)))
+		carryOut(t, must.Get(r.catalog.PlanPrune(t.Context(), r.policy, today)))
 		if r.left() != c.left || r.objects[keyOf(r.successor, "db.zst")] == nil {
 			t.Errorf("%s: %q is left, want %q: %q", name, r.left(), c.left, r.keys())
 		}
@@ -86,7 +87,7 @@ func TestEarlierLineagesExpire(t *testing.T) {
 
 func TestNoLineageExpiresAfterItsSuccessorIsGone(t *testing.T) {
 	r := newRestored(t)
-	p := must1(r.catalog.PlanPrune(t.Context(), r.policy, today))
+	p := must.Get(r.catalog.PlanPrune(t.Context(), r.policy, today))
 	delete(r.objects, keyOf(r.successor, "manifest.json"))
 	if err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{}); !errors.Is(err, snapshot.ErrChanged) || r.left() != wholeLineage {
 		t.Errorf("%q is left: %v", r.left(), err)
@@ -95,8 +96,8 @@ func TestNoLineageExpiresAfterItsSuccessorIsGone(t *testing.T) {
 
 func TestALateHoldKeepsTheChanges(t *testing.T) {
 	r := newRestored(t)
-	p := must1(r.catalog.PlanPrune(t.Context(), r.policy, today))
-	must(r.catalog.Hold(t.Context(), r.backups[1], snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
+	p := must.Get(r.catalog.PlanPrune(t.Context(), r.policy, today))
+	must.Do(r.catalog.Hold(t.Context(), r.backups[1], snapshot.Hold{Time: start}, bytes.NewReader([]byte{1, 2})))
 	if err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{}); !errors.Is(err, snapshot.ErrChanged) || r.left() != wholeLineage {
 		t.Errorf("%q is left: %v", r.left(), err)
 	}
@@ -105,13 +106,13 @@ func TestALateHoldKeepsTheChanges(t *testing.T) {
 func TestInterruptedExpiryIsContinued(t *testing.T) {
 	for steps := range 5 {
 		r, ended, asked := newRestored(t), errors.New("the term has ended"), 0
-		err := must1(r.catalog.PlanPrune(t.Context(), r.policy, today)).ApplyAll(t.Context(), snapshot.ApplyOptions{MayAct: func() error {
+		err := must.Get(r.catalog.PlanPrune(t.Context(), r.policy, today)).ApplyAll(t.Context(), snapshot.ApplyOptions{MayAct: func() error {
 			if asked++; asked > steps {
 				return ended
 			}
 			return nil
 		}})
-		carryOut(t, must1(r.catalog.PlanPrune(t.Context(), r.policy, today)))
+		carryOut(t, must.Get(r.catalog.PlanPrune(t.Context(), r.policy, today)))
 		if !errors.Is(err, ended) || r.left() != "" {
 			t.Errorf("after %d steps and another prune, %q is left: %v", steps, r.left(), err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
@@ -24,7 +25,7 @@ import (
 var lastOne = retention.Policy{Last: 1, Location: time.UTC}
 
 // today is the time of the plans.
-var today = must1(time.Parse(idTime, "20260201T000000Z"))
+var today = must.Get(time.Parse(idTime, "20260201T000000Z"))
 
 // commitWhole writes manifests with their objects.
 func (m *memory) commitWhole(manifests ...*snapshot.Manifest) {
@@ -143,9 +144,9 @@ func TestPlanHasOneLineage(t *testing.T) {
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)
 	want := []snapshot.OtherLineage{
-		{Lineage: old, Backups: 3, Newest: must1(time.Parse(idTime, "20251203T000000Z"))},
+		{Lineage: old, Backups: 3, Newest: must.Get(time.Parse(idTime, "20251203T000000Z"))},
 		{Lineage: survivor, Backups: 1, Newest: emergency.Started},
-		{Lineage: future, Backups: 2, Newest: must1(time.Parse(idTime, "20270102T000000Z"))},
+		{Lineage: future, Backups: 2, Newest: must.Get(time.Parse(idTime, "20270102T000000Z"))},
 	}
 	if p.Lineage != life || days(p, false) != "03 02 01" || len(p.Leftovers) != 0 {
 		t.Errorf("lineage %s, removes %s, others %+v, leftovers %+v", p.Lineage, days(p, false), p.Others, p.Leftovers)
@@ -232,13 +233,13 @@ func TestTheManifestIsDeletedFirst(t *testing.T) {
 	store := inMemory(t, newVault(t, true).store)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, _ := list(t, c)
-	must(c.Release(t.Context(), backups[0], snapshot.Hold{Time: start}))
+	must.Do(c.Release(t.Context(), backups[0], snapshot.Hold{Time: start}))
 	var deleted []string
 	c.Store = &faulty{Store: store, del: func(ctx context.Context, key string) error {
 		deleted = append(deleted, path.Base(key))
 		return store.Delete(ctx, key)
 	}}
-	p := must1(c.PlanPrune(t.Context(), lastOne, later(10)))
+	p := must.Get(c.PlanPrune(t.Context(), lastOne, later(10)))
 	carryOut(t, p)
 	if len(p.Remove()) != 1 || len(deleted) == 0 || deleted[0] != "manifest.json" || deleted[1] != "db.zst.age" {
 		t.Errorf("deleted are %q", deleted)
@@ -252,7 +253,7 @@ func TestTheManifestIsDeletedFirst(t *testing.T) {
 func TestTwoPrunersAtOnce(t *testing.T) {
 	store, all := takeBackups(t, 6).copied(t)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
-	p := must1(c.PlanPrune(t.Context(), lastOne, later(30)))
+	p := must.Get(c.PlanPrune(t.Context(), lastOne, later(30)))
 	var pruners sync.WaitGroup
 	for range 2 {
 		pruners.Go(func() { carryOut(t, p) })

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -27,8 +28,8 @@ func TestRecordHasItsSHA256(t *testing.T) {
 			continue
 		}
 		data := content(t, v.store, keyOf(v.backups[0].Manifest, name))
-		must(os.WriteFile(file, data, 0o600))
-		out := must1(exec.CommandContext(t.Context(), "sh", "-c", `head -c -83 "$0" | sha256sum`, file).Output())
+		must.Do(os.WriteFile(file, data, 0o600))
+		out := must.Get(exec.CommandContext(t.Context(), "sh", "-c", `head -c -83 "$0" | sha256sum`, file).Output())
 		var record struct{ SHA256 string }
 		if err := json.Unmarshal(data, &record); err != nil || record.SHA256 == "" || !strings.HasPrefix(string(out), record.SHA256+" ") {
 			t.Errorf("%s says %q, sha256sum says %q; %v", name, record.SHA256, out, err)
@@ -43,7 +44,7 @@ func TestRecordHasItsSHA256(t *testing.T) {
 func TestFieldsMayBeAdded(t *testing.T) {
 	store := newMemory()
 	m := manifestAt("20260102T000000Z")
-	body := strings.TrimSuffix(string(must1(json.MarshalIndent(m, "", "  "))), "\n}")
+	body := strings.TrimSuffix(string(must.Get(json.MarshalIndent(m, "", "  "))), "\n}")
 	store.objects[keyOf(m, "manifest.json")] = sumAdded(body + ",\n  \"colour\": \"red\"")
 	backups, problems := list(t, &snapshot.Catalog{Store: store, Cluster: "prod"})
 	if len(backups) != 1 || len(problems) != 0 || backups[0].Revision != 8 {
@@ -68,7 +69,7 @@ func TestRecordNameIsChecked(t *testing.T) {
 			c := v.catalog(store)
 			backups, _ := list(t, c)
 			verification, spool, err := c.VerifyBackup(t.Context(), backups[0], "", newClock().Now)
-			must(err)
+			must.Do(err)
 			defer spool.Close()
 			err = verification.Checks.Err()
 			if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(),
@@ -122,10 +123,10 @@ func TestInterruptedListing(t *testing.T) {
 // The times in a record are in UTC, whatever the zone of the clock.
 func TestRecordsAreInUTC(t *testing.T) {
 	store, c, b := reported(t)
-	must(c.Hold(t.Context(), b, snapshot.Hold{Time: start.Add(time.Nanosecond), Reason: "<audit> & more"}, bytes.NewReader([]byte{1, 2})))
+	must.Do(c.Hold(t.Context(), b, snapshot.Hold{Time: start.Add(time.Nanosecond), Reason: "<audit> & more"}, bytes.NewReader([]byte{1, 2})))
 	data := store.objects[keyOf(b.Manifest, "holds/20261120T235211Z-0102-hold.json")]
 	var h snapshot.Hold
-	must(json.Unmarshal(data, &h))
+	must.Do(json.Unmarshal(data, &h))
 	if h.Time.Format(time.RFC3339Nano) != "2026-11-20T23:52:11.000000001Z" || h.Backup != b.ID || h.Reason != "<audit> & more" || h.Format != 1 {
 		t.Errorf("%+v", h)
 	}

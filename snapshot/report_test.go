@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -45,7 +46,7 @@ func (m *memory) reports() []string {
 func TestAReportIsReadBackAsItWasWritten(t *testing.T) {
 	store, c, b := reported(t)
 	want := snapshot.Report{Kind: snapshot.ReportVerification, Time: start.UTC(), Checks: passed, Etcdha: "v1.2.3"}
-	must(c.AddReport(t.Context(), b, want))
+	must.Do(c.AddReport(t.Context(), b, want))
 	want.Format, want.Passed, want.Backup, want.Name = 1, true, b.ID, "reports/20261120T235211Z-verification.json"
 
 	again, _ := list(t, c)
@@ -75,7 +76,7 @@ func TestTheLatestReportOfAKindCounts(t *testing.T) {
 		{Kind: snapshot.ReportVerification, Checks: failed},
 	} {
 		r.Time = start.Add(time.Duration(i) * time.Hour)
-		must(c.AddReport(t.Context(), b, r))
+		must.Do(c.AddReport(t.Context(), b, r))
 	}
 	again, _ := list(t, c)
 	for kind, want := range map[string]bool{snapshot.ReportRehearsal: true, snapshot.ReportVerification: false} {
@@ -96,7 +97,7 @@ func TestReportsOnStoredBytesAreNotAllRead(t *testing.T) {
 	day := 0
 	report := func(checks snapshot.Checks) {
 		day++
-		must(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start.AddDate(0, 0, day), Checks: checks}))
+		must.Do(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start.AddDate(0, 0, day), Checks: checks}))
 	}
 	latest := func(want int) {
 		t.Helper()
@@ -128,7 +129,7 @@ func TestReportsOnStoredBytesAreNotAllRead(t *testing.T) {
 func TestReportsAreNeverOverwritten(t *testing.T) {
 	store, c, b := reported(t)
 	for _, checks := range []snapshot.Checks{failed, passed, failed} {
-		must(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: checks}))
+		must.Do(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: checks}))
 	}
 	want := []string{"20261120T235211Z-rehearsal.json", "20261120T235212Z-rehearsal.json", "20261120T235213Z-rehearsal.json"}
 	if got := store.reports(); !slices.Equal(got, want) {
@@ -159,7 +160,7 @@ func TestAnUnreadableReportIsAnError(t *testing.T) {
 	for name, data := range map[string][]byte{"no sum": []byte(`{"format":1,"passed":true}`), "no JSON": sumAdded("["), "of another backup": sumAdded(`{"format":1,"backup":"20260101T000000Z-r8-beef","passed":true`)} {
 		t.Run(name, func(t *testing.T) {
 			store, c, b := reported(t)
-			must(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: passed}))
+			must.Do(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: passed}))
 			store.objects[keyOf(b.Manifest, "reports/20991231T000000Z-rehearsal.json")] = data
 			again, _ := list(t, c)
 			if _, err := c.LatestReport(t.Context(), again[0], snapshot.ReportRehearsal); !errors.Is(err, fail.ErrVerification) {

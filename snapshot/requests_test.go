@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -69,7 +70,7 @@ func TestResolveReadsFewManifests(t *testing.T) {
 
 	// With a second lineage: the newest manifest of each.
 	older := inLineage("c1-bbbbbbbb", "20250101T000000Z", 1, 1)
-	must(store.Put(t.Context(), keyOf(older, "manifest.json"), bytes.NewReader(record(older))))
+	must.Do(store.Put(t.Context(), keyOf(older, "manifest.json"), bytes.NewReader(record(older))))
 	store.requests.Store(0)
 	if _, err := c.Resolve(t.Context(), snapshot.Latest, answers(clusterID, raftTerm, raftIndex)); err != nil || store.requests.Load() != 3 {
 		t.Errorf("several lineages: %d requests, error %v", store.requests.Load(), err)
@@ -141,7 +142,7 @@ func TestTheSearchForOtherNamesEntersNoLineage(t *testing.T) {
 		store.Store.(*memory).commit(m)
 	}
 	c := &snapshot.Catalog{Store: dirsMetered{store}, Cluster: "prod"}
-	found := must1(c.LineagesElsewhere(t.Context(), "c1"))
+	found := must.Get(c.LineagesElsewhere(t.Context(), "c1"))
 	if fmt.Sprint(found) != "map[cluster1:[c1-aaaaaaaa]]" || store.requests.Load() != 1+others || store.listed.Load() != 0 {
 		t.Errorf("found %v with %d requests, which listed %d objects", found, store.requests.Load(), store.listed.Load())
 	}

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
 // rehearsals records rehearsals of each backup whose id begins so, with these results.
 func rehearsals(t testing.TB, c *snapshot.Catalog, id string, passed ...bool) {
 	t.Helper()
-	b := must1(c.Resolve(t.Context(), id, nil))
+	b := must.Get(c.Resolve(t.Context(), id, nil))
 	at := b.Finished
 	for _, ok := range passed {
 		verdict := snapshot.Match
@@ -21,7 +22,7 @@ func rehearsals(t testing.TB, c *snapshot.Catalog, id string, passed ...bool) {
 			verdict = snapshot.Mismatch
 		}
 		at = at.Add(1e9)
-		must(c.AddReport(t.Context(), b, snapshot.Report{
+		must.Do(c.AddReport(t.Context(), b, snapshot.Report{
 			Kind: snapshot.ReportRehearsal, Time: at,
 			Checks: snapshot.Checks{{Name: "boot", Verdict: verdict}},
 		}))

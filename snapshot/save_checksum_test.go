@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -52,11 +53,11 @@ func changeSpoolBeforeUpload(s *saving, fromEnd int64) {
 	s.options.Waiting = func(func() string) func() {
 		defer close(changed)
 
-		content := must1(os.ReadFile(s.file()))
+		content := must.Get(os.ReadFile(s.file()))
 		at := int64(len(content)) - fromEnd
-		f := must1(os.OpenFile(s.file(), os.O_WRONLY, 0))
-		must1(f.WriteAt([]byte{^content[at]}, at))
-		must(f.Close())
+		f := must.Get(os.OpenFile(s.file(), os.O_WRONLY, 0))
+		must.Get(f.WriteAt([]byte{^content[at]}, at))
+		must.Do(f.Close())
 		return func() {}
 	}
 }

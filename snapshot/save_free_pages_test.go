@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
@@ -27,8 +28,8 @@ import (
 // usedEtcd returns an etcd after a random history of writes, deletions and compactions. Some values take many pages.
 func usedEtcd(t *testing.T, seed uint64, pageSize int, freelist bolt.FreelistType) *etcd {
 	path := filepath.Join(t.TempDir(), "member", "snap", "db")
-	must(os.MkdirAll(filepath.Dir(path), 0o700))
-	must(must1(bolt.Open(path, 0o600, &bolt.Options{PageSize: pageSize, NoSync: true})).Close())
+	must.Do(os.MkdirAll(filepath.Dir(path), 0o700))
+	must.Do(must.Get(bolt.Open(path, 0o600, &bolt.Options{PageSize: pageSize, NoSync: true})).Close())
 	e := &etcd{dbtest.OpenWithFreelist(path, freelist)}
 	t.Cleanup(e.Close)
 	e.Apply(raftTerm, raftIndex)
@@ -66,7 +67,7 @@ func (m *fakeMember) hasFreePages() {
 // savingToStore saves only to a store.
 func (h *hostMember) savingToStore(t *testing.T, from snapshot.From) *saving {
 	s := newSaving(t, h.fakeMember, "store")
-	s.options.Member = must1(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(from), false))
+	s.options.Member = must.Get(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(from), false))
 	return s
 }
 
@@ -74,23 +75,23 @@ func (h *hostMember) savingToStore(t *testing.T, from snapshot.From) *saving {
 func (s *saving) fetch(saved *snapshot.Saved) []byte {
 	s.Helper()
 	var stored bytes.Buffer
-	must(s.catalog.Fetch(s.Context(), saved.Stores[0].Backup, &stored))
+	must.Do(s.catalog.Fetch(s.Context(), saved.Stores[0].Backup, &stored))
 	return stored.Bytes()
 }
 
 // openBolt opens a snapshot with bbolt until the test ends.
 func openBolt(t *testing.T, snapshot []byte, o bolt.Options) *bolt.DB {
 	path := filepath.Join(t.TempDir(), "db")
-	must(os.WriteFile(path, dbtest.Unseal(snapshot), 0o600))
-	db := must1(bolt.Open(path, 0o600, &o))
-	t.Cleanup(func() { must(db.Close()) })
+	must.Do(os.WriteFile(path, dbtest.Unseal(snapshot), 0o600))
+	db := must.Get(bolt.Open(path, 0o600, &o))
+	t.Cleanup(func() { must.Do(db.Close()) })
 	return db
 }
 
 // withStoredFreelist returns a snapshot of the same db that has its freelist in a page, as after a write by the bbolt command.
 func withStoredFreelist(t *testing.T, snapshot []byte) []byte {
 	var copied bytes.Buffer
-	must(openBolt(t, snapshot, bolt.Options{NoSync: true}).View(func(tx *bolt.Tx) error {
+	must.Do(openBolt(t, snapshot, bolt.Options{NoSync: true}).View(func(tx *bolt.Tx) error {
 		_, err := tx.WriteTo(&copied)
 		return err
 	}))
@@ -103,9 +104,9 @@ func wantZeroed(t *testing.T, stored, sent []byte) {
 	readOnly := bolt.Options{ReadOnly: true, PreLoadFreelist: true}
 	db := openBolt(t, sent, readOnly)
 	want := dbtest.Unseal(sent)
-	must(db.View(func(tx *bolt.Tx) error {
+	must.Do(db.View(func(tx *bolt.Tx) error {
 		for id, page := range slices.Collect(slices.Chunk(want, db.Info().PageSize)) {
-			if must1(tx.Page(id)).Type == "free" {
+			if must.Get(tx.Page(id)).Type == "free" {
 				clear(page)
 			}
 		}
@@ -119,7 +120,7 @@ func wantZeroed(t *testing.T, stored, sent []byte) {
 		t.Errorf("the backup (%d bytes) is not the snapshot (%d bytes) with zeros in its free pages", len(stored), len(sent))
 	}
 
-	must(openBolt(t, stored, readOnly).View(func(tx *bolt.Tx) error {
+	must.Do(openBolt(t, stored, readOnly).View(func(tx *bolt.Tx) error {
 		for err := range tx.Check() {
 			t.Errorf("bbolt finds damage in the backup: %v", err)
 		}
@@ -268,19 +269,19 @@ func TestAValueThatChangesInTheSpoolIsNeverStored(t *testing.T) {
 // changeLargeValue changes bytes in the large values of a [hostMember], in the spool that is open in dir. It omits the first pages,
 // which a copy compares with the stream.
 func changeLargeValue(dir string) {
-	for _, fd := range must1(filepath.Glob("/proc/self/fd/*")) {
+	for _, fd := range must.Get(filepath.Glob("/proc/self/fd/*")) {
 		if target, _ := os.Readlink(fd); !strings.HasPrefix(target, dir) {
 			continue
 		}
 
-		spool := must1(os.OpenFile(fd, os.O_RDWR, 0))
-		content := must1(os.ReadFile(fd))
+		spool := must.Get(os.OpenFile(fd, os.O_RDWR, 0))
+		content := must.Get(os.ReadFile(fd))
 		for at := 2 << 20; at+3 < len(content); at += 512 << 10 {
 			if strings.Contains("k8sk8", string(content[at:at+3])) {
-				must1(spool.WriteAt([]byte("X"), int64(at)))
+				must.Get(spool.WriteAt([]byte("X"), int64(at)))
 			}
 		}
-		must(spool.Close())
+		must.Do(spool.Close())
 	}
 }
 

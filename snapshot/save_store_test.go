@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -28,7 +29,7 @@ func TestFailedStoreListsNothing(t *testing.T) {
 	}{
 		{"has an object of that name", func(inner storage.Store) *faulty {
 			return &faulty{put: func(ctx context.Context, key string, r io.Reader) error {
-				must(inner.Put(ctx, key, strings.NewReader("of somebody else")))
+				must.Do(inner.Put(ctx, key, strings.NewReader("of somebody else")))
 				return inner.Put(ctx, key, r)
 			}}
 		}, storage.ErrExist, "put prod/c1-", 1},
@@ -42,13 +43,13 @@ func TestFailedStoreListsNothing(t *testing.T) {
 		}, errDown, "commit backup 20261120T235211Z-r8-", 1},
 		{"returns other bytes than it keeps", func(inner storage.Store) *faulty {
 			return &faulty{open: func(ctx context.Context, key string) (io.ReadCloser, error) {
-				data := must1(io.ReadAll(must1(inner.Open(ctx, key))))
+				data := must.Get(io.ReadAll(must.Get(inner.Open(ctx, key))))
 				return io.NopCloser(bytes.NewReader(flipped(data, len(data)-1))), nil
 			}}
 		}, fail.ErrVerification, "read back: backup ", 1},
 		{"breaks down while it is read back", func(inner storage.Store) *faulty {
 			return &faulty{open: func(ctx context.Context, key string) (io.ReadCloser, error) {
-				return io.NopCloser(breaksAfter(must1(inner.Open(ctx, key)), 100, errDown)), nil
+				return io.NopCloser(breaksAfter(must.Get(inner.Open(ctx, key)), 100, errDown)), nil
 			}}
 		}, errDown, "read back: fetch backup ", 1},
 	}
@@ -91,7 +92,7 @@ func wantFileAlone(s *saving, saved *snapshot.Saved, e *etcd) {
 	if saved == nil || !saved.File || saved.Stores[0].Backup != nil || saved.Stores[0].Err == nil {
 		s.Fatalf("saved %+v", saved)
 	}
-	if got := must1(os.ReadFile(s.file())); !bytes.Equal(got, e.Snapshot()) {
+	if got := must.Get(os.ReadFile(s.file())); !bytes.Equal(got, e.Snapshot()) {
 		s.Errorf("FILE has %d bytes, want %d", len(got), len(e.Snapshot()))
 	}
 	s.wantNoTraces()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -149,7 +150,7 @@ func TestBlobsOfAnySize(t *testing.T) {
 	for range 5 {
 		s := newSaving(t, member, "file")
 		s.mustSave()
-		if got := must1(os.ReadFile(s.file())); !bytes.Equal(got, stream) {
+		if got := must.Get(os.ReadFile(s.file())); !bytes.Equal(got, stream) {
 			t.Fatalf("the file differs from the stream of %d bytes", len(stream))
 		}
 	}
@@ -250,7 +251,7 @@ func TestProgress(t *testing.T) {
 		done, total = d, n
 	}
 	s.mustSave()
-	if size := must1(os.Stat(s.file())).Size(); done != size || total != size {
+	if size := must.Get(os.Stat(s.file())).Size(); done != size || total != size {
 		t.Errorf("the last progress was %d of %d, the file has %d bytes", done, total, size)
 	}
 }

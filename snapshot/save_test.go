@@ -24,6 +24,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	etcdha "github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -35,10 +36,10 @@ func TestSaveWritesWhatTheMemberStreams(t *testing.T) {
 		t.Run(destination, func(t *testing.T) {
 			s := newSaving(t, newSource(t, e), destination)
 			saved := s.mustSave()
-			if got := must1(os.ReadFile(s.file())); !bytes.Equal(got, e.Snapshot()) {
+			if got := must.Get(os.ReadFile(s.file())); !bytes.Equal(got, e.Snapshot()) {
 				t.Errorf("FILE differs from the stream: %d bytes, want %d", len(got), len(e.Snapshot()))
 			}
-			if mode := must1(os.Stat(s.file())).Mode(); mode != 0o600 {
+			if mode := must.Get(os.Stat(s.file())).Mode(); mode != 0o600 {
 				t.Errorf("FILE has mode %v", mode)
 			}
 			if saved.Size != int64(len(e.Snapshot())) {
@@ -110,10 +111,10 @@ func TestABackupCanBeRecoveredWithZstdAndEtcdutl(t *testing.T) {
 	wantChecks(t, saved.Checks, "digest match", "structure match", "records match", "live match")
 	wantChecks(t, etcdha.Checks{saved.Stores[0].Check}, "stored bytes match")
 
-	dec := must1(zstd.NewReader(bytes.NewReader(s.objectOf(saved.Stores[0].Backup, "db.zst"))))
+	dec := must.Get(zstd.NewReader(bytes.NewReader(s.objectOf(saved.Stores[0].Backup, "db.zst"))))
 	defer dec.Close()
 	var plain bytes.Buffer
-	must1(plain.ReadFrom(dec))
+	must.Get(plain.ReadFrom(dec))
 	if !bytes.Equal(plain.Bytes(), e.Snapshot()) {
 		t.Errorf("the stored object has %d bytes and differs from the stream of %d bytes", plain.Len(), len(e.Snapshot()))
 	}
@@ -138,15 +139,15 @@ func TestManifest(t *testing.T) {
 		t.Errorf("lineage %s", got.Cluster.Lineage)
 	}
 
-	report := must1(must1(dbfile.Open(bytes.NewReader(e.Snapshot()), int64(len(e.Snapshot())))).Inspect(t.Context()))
+	report := must.Get(must.Get(dbfile.Open(bytes.NewReader(e.Snapshot()), int64(len(e.Snapshot())))).Inspect(t.Context()))
 	status := etcdutlStatus(t, e.Snapshot())
-	hash := must1(e.hashKV(8))
+	hash := must.Get(e.hashKV(8))
 	want := &etcdha.Manifest{
 		Format: 1, ID: got.ID, Kind: "ordinary",
 		Cluster: etcdha.ClusterRef{Name: "prod", ID: "c1", Lineage: got.Cluster.Lineage},
 		Member:  etcdha.MemberRef{ID: "1", Name: "m1", Version: "3.6.5"},
 		Origin: &etcdha.Origin{
-			Host: must1(os.Hostname()), ClientURLs: map[string][]string{"1": {sourceURL}}, Since: start.UTC(),
+			Host: must.Get(os.Hostname()), ClientURLs: map[string][]string{"1": {sourceURL}}, Since: start.UTC(),
 		},
 		Started: start.UTC(), Finished: got.Finished,
 		Revision: status.Revision, CompactRevision: 4, RaftTerm: raftTerm, RaftIndex: raftIndex,
@@ -198,7 +199,7 @@ func TestSaveChecksItsOptionsBeforeTheStream(t *testing.T) {
 		{"FILE is a directory", func(s *saving) { s.options.File = s.dir },
 			fail.ErrUsage, "not a regular file", ""},
 		{"FILE is a link", func(s *saving) {
-			must(os.Symlink("/nowhere", s.dir+"-link"))
+			must.Do(os.Symlink("/nowhere", s.dir+"-link"))
 			s.options.File = s.dir + "-link"
 		}, fail.ErrUsage, "not a regular file", ""},
 		{"FILE in a directory that is not there", func(s *saving) { s.options.File = filepath.Join(s.dir, "no", "file") },
@@ -237,9 +238,9 @@ func TestNoClobberWritesANewFile(t *testing.T) {
 	e := newKubernetes(t)
 	s := newSaving(t, newSource(t, e), "file")
 	s.options.NoClobber = true
-	must(os.Remove(s.file()))
+	must.Do(os.Remove(s.file()))
 	s.mustSave()
-	if !bytes.Equal(must1(os.ReadFile(s.file())), e.Snapshot()) {
+	if !bytes.Equal(must.Get(os.ReadFile(s.file())), e.Snapshot()) {
 		t.Error("FILE differs from the stream")
 	}
 	s.wantNoTraces()
@@ -251,7 +252,7 @@ func TestNoClobberKeepsAFileThatComesLate(t *testing.T) {
 	member := newSource(t, e)
 	s := newSaving(t, member, "file")
 	s.options.NoClobber = true
-	must(os.Remove(s.file()))
+	must.Do(os.Remove(s.file()))
 	member.snapshot = then(e.Snapshot(), func(snapshotStream) error {
 		return os.WriteFile(s.file(), []byte(yesterday), 0o644)
 	})
@@ -275,8 +276,8 @@ func wantChecks(t testing.TB, checks etcdha.Checks, want ...string) {
 
 func etcdutlStatus(t testing.TB, stream []byte) snapshot.Status {
 	path := filepath.Join(t.TempDir(), "db")
-	must(os.WriteFile(path, stream, 0o600))
-	return must1(snapshot.NewV3(zap.NewNop()).Status(path))
+	must.Do(os.WriteFile(path, stream, 0o600))
+	return must.Get(snapshot.NewV3(zap.NewNop()).Status(path))
 }
 
 func sumOf(b []byte) seal.Sum {
@@ -284,4 +285,4 @@ func sumOf(b []byte) seal.Sum {
 	return seal.Sum{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(b))}
 }
 
-func asJSON(v any) string { return string(must1(json.MarshalIndent(v, "", "  "))) }
+func asJSON(v any) string { return string(must.Get(json.MarshalIndent(v, "", "  "))) }

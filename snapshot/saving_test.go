@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
@@ -57,12 +58,12 @@ var destinations = []string{"file", "store", "file and store", "out"}
 func newSaving(t testing.TB, member *fakeMember, destination string) *saving {
 	cluster := connect(t, member)
 	dir := t.TempDir()
-	store := must1(file.Open(t.Context(), &url.URL{Path: filepath.Join(dir, "store")}, true))
+	store := must.Get(file.Open(t.Context(), &url.URL{Path: filepath.Join(dir, "store")}, true))
 	s := &saving{TB: t, storage: filepath.Join(dir, "store"), dir: filepath.Join(dir, "files")}
 	s.catalog = &snapshot.Catalog{Store: store, Cluster: "prod"}
-	must(os.Mkdir(s.dir, 0o700))
-	must(os.Mkdir(filepath.Join(dir, "spool"), 0o700))
-	must(os.WriteFile(s.file(), []byte(yesterday), 0o644))
+	must.Do(os.Mkdir(s.dir, 0o700))
+	must.Do(os.Mkdir(filepath.Join(dir, "spool"), 0o700))
+	must.Do(os.WriteFile(s.file(), []byte(yesterday), 0o644))
 	s.options = snapshot.SaveOptions{
 		Member: cluster.Members[0], SpoolDir: filepath.Join(dir, "spool"), StallTimeout: time.Minute,
 		Now: newClock().Now, Random: rand.NewChaCha8([32]byte{20}), Log: discard, Version: "v1.2.3",
@@ -128,7 +129,7 @@ func (s *saving) wantUntouched() {
 	if s.out.Len() != 0 {
 		s.Errorf("the output has %d bytes, want none", s.out.Len())
 	}
-	if got := must1(os.ReadFile(s.file())); string(got) != yesterday {
+	if got := must.Get(os.ReadFile(s.file())); string(got) != yesterday {
 		s.Errorf("FILE was replaced by %d bytes", len(got))
 	}
 	s.wantNoTraces()
@@ -174,7 +175,7 @@ func list(t testing.TB, c *snapshot.Catalog) ([]*snapshot.Backup, []snapshot.Pro
 // filesIn returns all files below dir, including hidden ones.
 func filesIn(dir string) []string {
 	var files []string
-	must(filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	must.Do(filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			files = append(files, path)
 		}
@@ -196,7 +197,7 @@ func (s *saving) objectOf(b *snapshot.Backup, name string) []byte {
 	}
 	defer r.Close()
 	var out bytes.Buffer
-	must1(out.ReadFrom(r))
+	must.Get(out.ReadFrom(r))
 	return out.Bytes()
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -26,8 +27,8 @@ import (
 func TestManifestOfASealedBackup(t *testing.T) {
 	key := newAgeKey(t)
 	two := new(seal.Recipients)
-	must(two.Add(key.recipient))
-	must(two.Add(newAgeKey(t).recipient))
+	must.Do(two.Add(key.recipient))
+	must.Do(two.Add(newAgeKey(t).recipient))
 	tests := []struct {
 		name        string
 		options     seal.Options
@@ -273,9 +274,9 @@ func TestPlainBytesNeverReachAStore(t *testing.T) {
 func TestManifestHasOnlyFingerprintsOfRecipients(t *testing.T) {
 	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
 	s.options.Seal.Recipients = new(seal.Recipients)
-	public := must1(ssh.NewPublicKey(signKey(1).Public()))
+	public := must.Get(ssh.NewPublicKey(signKey(1).Public()))
 	line := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public)))
-	must(s.options.Seal.Recipients.Add(line + " backup@example.com"))
+	must.Do(s.options.Seal.Recipients.Add(line + " backup@example.com"))
 	b := s.mustSave().Stores[0].Backup
 	manifest := string(s.objectOf(b, "manifest.json"))
 	if !strings.Contains(manifest, `"`+ssh.FingerprintSHA256(public)+`"`) || strings.Contains(manifest, "AAAAC3NzaC1lZDI1NTE5") || strings.Contains(manifest, "example.com") {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -170,7 +171,7 @@ func TestStreamEndsWhenAllStoresFail(t *testing.T) {
 			s.wantUntouched()
 			return
 		}
-		if saved == nil || !saved.File || !bytes.Equal(must1(os.ReadFile(s.file())), stream) {
+		if saved == nil || !saved.File || !bytes.Equal(must.Get(os.ReadFile(s.file())), stream) {
 			t.Errorf("FILE was not kept: %+v", saved)
 		}
 		s.wantNoTraces()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -87,7 +88,7 @@ func (s *several) wantKept(saved *snapshot.Saved, broken int) {
 	if saved.File != (s.options.File != "") {
 		s.Errorf("FILE is kept: %t", saved.File)
 	}
-	if saved.File && !bytes.Equal(must1(os.ReadFile(s.file())), s.etcd.Snapshot()) {
+	if saved.File && !bytes.Equal(must.Get(os.ReadFile(s.file())), s.etcd.Snapshot()) {
 		s.Error("FILE differs from the stream")
 	}
 	if n := s.member.snapshots.Load(); n != 1 {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -23,18 +24,18 @@ func pemOf(kind string, der []byte) []byte {
 
 func pemFile(t testing.TB, content []byte) string {
 	name := filepath.Join(t.TempDir(), "key.pem")
-	must(os.WriteFile(name, content, 0o600))
+	must.Do(os.WriteFile(name, content, 0o600))
 	return name
 }
 
 func TestKeysFromOpenssl(t *testing.T) {
 	key := signKey(1)
-	private := pemOf("PRIVATE KEY", must1(x509.MarshalPKCS8PrivateKey(key)))
+	private := pemOf("PRIVATE KEY", must.Get(x509.MarshalPKCS8PrivateKey(key)))
 	got, err := snapshot.ReadSignKey(pemFile(t, private))
 	if err != nil || !got.Equal(key) {
 		t.Errorf("private key: %v", err)
 	}
-	text := append([]byte("the key of the backup host\n"), pemOf("PUBLIC KEY", must1(x509.MarshalPKIXPublicKey(key.Public())))...)
+	text := append([]byte("the key of the backup host\n"), pemOf("PUBLIC KEY", must.Get(x509.MarshalPKIXPublicKey(key.Public())))...)
 	verify, err := snapshot.ReadVerifyKey(pemFile(t, text))
 	if err != nil || !verify.Equal(key.Public()) {
 		t.Errorf("public key: %v", err)
@@ -44,9 +45,9 @@ func TestKeysFromOpenssl(t *testing.T) {
 // An invalid key is a usage error. The file may contain another secret by mistake, so that the error never
 // repeats its content.
 func TestInvalidKeysAreRefused(t *testing.T) {
-	rsaKey := must1(rsa.GenerateKey(rand.Reader, 2048))
-	pkcs8, pkix := must1(x509.MarshalPKCS8PrivateKey(signKey(1))), must1(x509.MarshalPKIXPublicKey(signKey(1).Public()))
-	rsa8, rsaPublic := must1(x509.MarshalPKCS8PrivateKey(rsaKey)), must1(x509.MarshalPKIXPublicKey(rsaKey.Public()))
+	rsaKey := must.Get(rsa.GenerateKey(rand.Reader, 2048))
+	pkcs8, pkix := must.Get(x509.MarshalPKCS8PrivateKey(signKey(1))), must.Get(x509.MarshalPKIXPublicKey(signKey(1).Public()))
+	rsa8, rsaPublic := must.Get(x509.MarshalPKCS8PrivateKey(rsaKey)), must.Get(x509.MarshalPKIXPublicKey(rsaKey.Public()))
 	const secret = "c2VjcmV0IHRoYXQgbm9ib2R5IHNob3VsZCBzZWU"
 	both := map[string][]byte{
 		"empty":           nil,

@@ -16,12 +16,13 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
 func newSpool(t testing.TB) (*snapshot.Spool, string) {
 	dir := t.TempDir()
-	s := must1(snapshot.NewSpool(dir))
+	s := must.Get(snapshot.NewSpool(dir))
 	t.Cleanup(func() { s.Close() })
 	return s, dir
 }
@@ -45,7 +46,7 @@ func follow(ctx context.Context, s *snapshot.Spool) <-chan read {
 
 func TestSpoolFileHasNoName(t *testing.T) {
 	s, dir := newSpool(t)
-	must1(s.Write([]byte("secret")))
+	must.Get(s.Write([]byte("secret")))
 	if files := filesIn(dir); len(files) != 0 {
 		t.Errorf("the directory holds %q", files)
 	}
@@ -69,7 +70,7 @@ func TestFollowersSeeEverything(t *testing.T) {
 		for i := range part {
 			part[i] = byte(random.Uint32())
 		}
-		must1(s.Write(part))
+		must.Get(s.Write(part))
 		want = append(want, part...)
 	}
 	s.End(nil)
@@ -116,8 +117,8 @@ func TestConcurrentWritesDoNotMix(t *testing.T) {
 func TestErrorReachesReadersAtOnce(t *testing.T) {
 	s, _ := newSpool(t)
 	blocked := s.Follow(t.Context())
-	must1(s.Write([]byte("half a snapshot")))
-	must1(io.ReadFull(blocked, make([]byte, 15)))
+	must.Get(s.Write([]byte("half a snapshot")))
+	must.Get(io.ReadFull(blocked, make([]byte, 15)))
 	late := s.Follow(t.Context())
 	s.End(errDown)
 	s.End(nil) // only the first call counts
@@ -131,14 +132,14 @@ func TestErrorReachesReadersAtOnce(t *testing.T) {
 func TestContextEndsABlockedReader(t *testing.T) {
 	s, _ := newSpool(t)
 	ctx, cancel := context.WithCancelCause(t.Context())
-	must1(s.Write([]byte("half")))
+	must.Get(s.Write([]byte("half")))
 	reader := follow(ctx, s)
 	other := follow(t.Context(), s)
 	cancel(errDown)
 	if got := <-reader; !errors.Is(got.err, errDown) || string(got.data) != "half" {
 		t.Errorf("read %q, error %v", got.data, got.err)
 	}
-	must1(s.Write([]byte(" and half")))
+	must.Get(s.Write([]byte(" and half")))
 	s.End(nil)
 	if got := <-other; got.err != nil || string(got.data) != "half and half" {
 		t.Errorf("the other reader got %q, error %v", got.data, got.err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -84,7 +85,7 @@ func TestSaveAndListCompareWithTheSameBackup(t *testing.T) {
 
 			backups, _ := list(t, c)
 			b := c.NewestSuspicious(backups)
-			if b == nil || !b.HasLostKubernetes(must1(c.LastTrusted(t.Context(), b))) {
+			if b == nil || !b.HasLostKubernetes(must.Get(c.LastTrusted(t.Context(), b))) {
 				t.Errorf("%s: the list finds no loss", lineage)
 			}
 		}
@@ -154,7 +155,7 @@ func TestLatestAfterALoss(t *testing.T) {
 // When members with the data are back, their backups continue the lineage from before.
 func TestTheDataComeBack(t *testing.T) {
 	c := lost()
-	good := must1(c.Resolve(t.Context(), idOf("20260102"), nil))
+	good := must.Get(c.Resolve(t.Context(), idOf("20260102"), nil))
 	for want, live := range map[bool]uint64{true: 5100, false: 450} {
 		if same, err := c.SameLife(t.Context(), good, answers(clusterID, 7, live)(t.Context())); err != nil || same != want {
 			t.Errorf("at raft index %d: %t, error %v", live, same, err)
@@ -196,7 +197,7 @@ func TestRunbookAfterALoss(t *testing.T) {
 	c := lost()
 	backups, _ := list(t, c)
 	for _, b := range backups {
-		must(c.AddRunbook(t.Context(), b, []byte("BACKUP="+b.ID)))
+		must.Do(c.AddRunbook(t.Context(), b, []byte("BACKUP="+b.ID)))
 	}
 	if book, err := c.Runbook(t.Context()); err != nil || string(book) != "BACKUP="+idOf("20260102") {
 		t.Errorf("%q, error %v", book, err)
@@ -205,10 +206,10 @@ func TestRunbookAfterALoss(t *testing.T) {
 
 func TestAccept(t *testing.T) {
 	c := lost()
-	b := must1(c.Resolve(t.Context(), idOf("20260104"), nil))
+	b := must.Get(c.Resolve(t.Context(), idOf("20260104"), nil))
 	random := rand.NewChaCha8([32]byte{1})
 	accept := func() []string {
-		return must1(c.Accept(t.Context(), b, snapshot.Hold{Time: start, Reason: "a new beginning"}, random))
+		return must.Get(c.Accept(t.Context(), b, snapshot.Hold{Time: start, Reason: "a new beginning"}, random))
 	}
 	if got := accept(); !slices.Equal(got, []string{idOf("20260104"), idOf("20260105")}) {
 		t.Errorf("accepted: %v", got)
@@ -226,12 +227,12 @@ func TestAccept(t *testing.T) {
 	}
 	to.commit(b.Manifest)
 	to.objects[keyOf(b.Manifest, b.Stored.Name)] = make([]byte, b.Stored.Size)
-	must1(c.Copy(t.Context(), must1(c.Resolve(t.Context(), b.ID, nil)), to))
-	copied := must1((&snapshot.Catalog{Store: to, Cluster: "prod"}).Resolve(t.Context(), snapshot.Latest, nil))
+	must.Get(c.Copy(t.Context(), must.Get(c.Resolve(t.Context(), b.ID, nil)), to))
+	copied := must.Get((&snapshot.Catalog{Store: to, Cluster: "prod"}).Resolve(t.Context(), snapshot.Latest, nil))
 	if copied.ID != b.ID {
 		t.Errorf("the latest copy is %s", copied.ID)
 	}
-	if latest := must1(c.Resolve(t.Context(), snapshot.Latest, answers(clusterID, 2, 450))); latest.ID != idOf("20260105") {
+	if latest := must.Get(c.Resolve(t.Context(), snapshot.Latest, answers(clusterID, 2, 450))); latest.ID != idOf("20260105") {
 		t.Errorf("latest is %s", latest.ID)
 	}
 }

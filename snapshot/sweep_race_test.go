@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -35,7 +36,7 @@ func TestSweepDuringACopy(t *testing.T) {
 func swept(target *memory) *faulty {
 	return &faulty{Store: target, put: func(ctx context.Context, key string, r io.Reader) error {
 		if isManifest(key) {
-			must(target.Delete(ctx, path.Join(path.Dir(key), "db.zst")))
+			must.Do(target.Delete(ctx, path.Join(path.Dir(key), "db.zst")))
 		}
 		return target.Put(ctx, key, r)
 	}}
@@ -54,7 +55,7 @@ func TestCopyDuringASweep(t *testing.T) {
 		return k.store.Delete(ctx, key)
 	}}
 	pruner := &snapshot.Catalog{Store: overtaken, Cluster: "prod"}
-	plan := must1(pruner.PlanPrune(t.Context(), lastOne, later(30)))
+	plan := must.Get(pruner.PlanPrune(t.Context(), lastOne, later(30)))
 	if len(plan.Leftovers) != 1 {
 		t.Fatalf("leftovers %v", plan.Leftovers)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -150,7 +151,7 @@ func (v *vault) complaint(t *testing.T, c *snapshot.Catalog, id string) (snapsho
 	}
 	if spool != nil {
 		defer spool.Close()
-		if got := must1(io.ReadAll(io.NewSectionReader(spool, 0, spool.Size()))); !bytes.Equal(got, v.all[id]) {
+		if got := must.Get(io.ReadAll(io.NewSectionReader(spool, 0, spool.Size()))); !bytes.Equal(got, v.all[id]) {
 			t.Errorf("%s: the spool has %d wrong bytes", id, len(got))
 		}
 	}

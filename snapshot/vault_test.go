@@ -13,6 +13,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -26,12 +27,12 @@ type ageKey struct {
 }
 
 func newAgeKey(t testing.TB) ageKey {
-	identity := must1(age.GenerateX25519Identity())
+	identity := must.Get(age.GenerateX25519Identity())
 	k := ageKey{identity.Recipient().String(), new(seal.Recipients), new(seal.Identities)}
-	must(k.recipients.Add(k.recipient))
+	must.Do(k.recipients.Add(k.recipient))
 	name := filepath.Join(t.TempDir(), "identity")
-	must(os.WriteFile(name, []byte(identity.String()+"\n"), 0o600))
-	must(k.identities.AddFile(name, nil))
+	must.Do(os.WriteFile(name, []byte(identity.String()+"\n"), 0o600))
+	must.Do(k.identities.AddFile(name, nil))
 	return k
 }
 
@@ -90,9 +91,9 @@ func (v *vault) addRecords(t testing.TB, b *snapshot.Backup) {
 	c := v.catalog(v.store)
 	rehearsed := proven
 	rehearsed.Kind = snapshot.ReportRehearsal
-	must(c.AddReport(t.Context(), b, proven))
-	must(c.AddReport(t.Context(), b, rehearsed))
-	must(c.Hold(t.Context(), b, snapshot.Hold{Time: start, Reason: "audit"}, bytes.NewReader([]byte{1, 2})))
+	must.Do(c.AddReport(t.Context(), b, proven))
+	must.Do(c.AddReport(t.Context(), b, rehearsed))
+	must.Do(c.Hold(t.Context(), b, snapshot.Hold{Time: start, Reason: "audit"}, bytes.NewReader([]byte{1, 2})))
 }
 
 // catalog returns a catalog of a store with all keys.
@@ -116,16 +117,16 @@ func isRecord(name string) bool { return path.Dir(name) != "." }
 func inMemory(t testing.TB, store storage.Store) *memory {
 	m := newMemory()
 	for o, err := range store.List(t.Context(), "") {
-		must(err)
+		must.Do(err)
 		m.objects[o.Key] = content(t, store, o.Key)
 	}
 	return m
 }
 
 func content(t testing.TB, store storage.Store, key string) []byte {
-	r := must1(store.Open(t.Context(), key))
+	r := must.Get(store.Open(t.Context(), key))
 	defer r.Close()
-	return must1(io.ReadAll(r))
+	return must.Get(io.ReadAll(r))
 }
 
 // clone returns a copy that shares the contents, which are never modified in place.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -106,7 +107,7 @@ func TestVerifyBackup(t *testing.T) {
 	defer spool.Close()
 	wantChecks(t, v.Checks, "stored bytes match", "digest match", "structure match", "records match")
 	plain := make([]byte, spool.Size())
-	must1(spool.ReadAt(plain, 0))
+	must.Get(spool.ReadAt(plain, 0))
 	if !bytes.Equal(plain, k.stream) || v.Report.Revision != k.backup.Revision {
 		t.Errorf("the spool has %d bytes, report %+v", len(plain), v.Report)
 	}
@@ -158,14 +159,14 @@ func TestGetWritesThePlainSnapshot(t *testing.T) {
 	k := keep(t, 3)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "got.db")
-	must(os.WriteFile(file, []byte(yesterday), 0o644))
+	must.Do(os.WriteFile(file, []byte(yesterday), 0o644))
 	if err := k.catalog.Get(t.Context(), k.backup, file); err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(must1(os.ReadFile(file)), k.stream) {
+	if !bytes.Equal(must.Get(os.ReadFile(file)), k.stream) {
 		t.Error("the file differs from the stream")
 	}
-	if mode := must1(os.Stat(file)).Mode(); mode != 0o600 {
+	if mode := must.Get(os.Stat(file)).Mode(); mode != 0o600 {
 		t.Errorf("mode %v", mode)
 	}
 	if files := filesIn(dir); len(files) != 1 {
@@ -173,7 +174,7 @@ func TestGetWritesThePlainSnapshot(t *testing.T) {
 	}
 
 	link := filepath.Join(t.TempDir(), "link")
-	must(os.Symlink(file, link))
+	must.Do(os.Symlink(file, link))
 	for _, other := range []string{dir, link} {
 		if err := k.catalog.Get(t.Context(), k.backup, other); !errors.Is(err, fail.ErrUsage) {
 			t.Errorf("into %s: error %v", other, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -25,9 +26,9 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 	member, withoutTLS := etcd.Endpoints[0], etcdtest.Start(t, func(*embed.Config) {})
 
 	id, err := newFinder(t).clusterAt(t.Context(), etcd, member)
-	must(t, err)
+	expect.NoError(t, err)
 	idWithoutTLS, err := newFinder(t).clusterAt(t.Context(), plain, withoutTLS)
-	must(t, err)
+	expect.NoError(t, err)
 
 	for name, c := range map[string]struct {
 		change func(*config.Cluster)

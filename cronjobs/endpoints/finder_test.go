@@ -14,19 +14,13 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
 
 var plain = etcdclient.Config{InsecureTransport: true, CommandTimeout: wait.Patience}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func newFinder(t *testing.T, urls ...string) *Finder {
 	t.Helper()
@@ -37,7 +31,7 @@ func newFinder(t *testing.T, urls ...string) *Finder {
 func TestRecordCountsOnlyForItsClusterAndHost(t *testing.T) {
 	f, urls := newFinder(t), []string{etcdtest.Start(t, func(*embed.Config) {})}
 	id, err := f.clusterAt(t.Context(), plain, urls[0])
-	must(t, err)
+	expect.NoError(t, err)
 	for name, c := range map[string]struct {
 		saved record
 		want  []string
@@ -47,13 +41,13 @@ func TestRecordCountsOnlyForItsClusterAndHost(t *testing.T) {
 		"without an id":   {record{0, urls, "127.0.0.1"}, nil},
 		"a cloned disk":   {record{id, urls, "203.0.113.77"}, nil},
 	} {
-		must(t, writeRecord(f.path(), c.saved))
+		expect.NoError(t, writeRecord(f.path(), c.saved))
 		if got, _ := f.Others(t.Context(), plain); !slices.Equal(got, c.want) {
 			t.Errorf("%s: found %q, want %q", name, got, c.want)
 		}
 	}
-	must(t, os.Remove(f.path()))
-	must(t, syscall.Mkfifo(f.path(), 0o600))
+	expect.NoError(t, os.Remove(f.path()))
+	expect.NoError(t, syscall.Mkfifo(f.path(), 0o600))
 	if got := f.knownMembers(plain); got.URLs != nil {
 		t.Errorf("a pipe gives %v", got)
 	}
@@ -72,13 +66,13 @@ func TestRecordOfAnotherUser(t *testing.T) {
 		{"https://m2:2379", etcdclient.Config{CACert: "ca.crt", InsecureSkipVerify: true}, false},
 		{"https://m2:2379", etcdclient.Config{}, false},
 	} {
-		must(t, writeRecord(f.path(), record{1, []string{c.url}, "127.0.0.1"}))
-		must(t, os.Chown(f.path(), os.Geteuid()+1, -1))
+		expect.NoError(t, writeRecord(f.path(), record{1, []string{c.url}, "127.0.0.1"}))
+		expect.NoError(t, os.Chown(f.path(), os.Geteuid()+1, -1))
 		if got := f.knownMembers(c.etcd); (got.URLs != nil) != c.isUsed {
 			t.Errorf("%+v: recalled %v", c, got)
 		}
 	}
-	must(t, os.Chown(filepath.Dir(f.path()), os.Geteuid()+1, -1))
+	expect.NoError(t, os.Chown(filepath.Dir(f.path()), os.Geteuid()+1, -1))
 	if writeRecord(f.path(), record{}) == nil {
 		t.Error("root has replaced the record of the service")
 	}
@@ -88,7 +82,7 @@ func TestOtherAddressOfMemberIsNotStale(t *testing.T) {
 	url, gone := etcdtest.Start(t, func(*embed.Config) {}), "unix://"+filepath.Join(t.TempDir(), "gone")
 	f := newFinder(t, url, strings.Replace(url, "127.0.0.1", "localhost", 1), gone)
 	id, err := f.clusterAt(t.Context(), plain, url)
-	must(t, err)
+	expect.NoError(t, err)
 	o := &membership.Observation{ClusterID: id, HasQuorum: true, Members: []membership.Member{{Status: new(membership.Status)}}}
 	if got := f.Stale(t.Context(), plain, o); !slices.Equal(got, []string{gone}) {
 		t.Errorf("stale: %q", got)

@@ -85,8 +85,11 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 			},
 			[]string{"1 backup was found damaged"},
 		},
-		"a network share":          {func(c *status.Cluster) { c.Stores[1].Disk.IsShared = true }, []string{behind}},
-		"damage in the bucket":     {func(c *status.Cluster) { c.Stores[0].Backups[0].Rung = status.Failed }, []string{"1 backup was found damaged"}},
+		"a network share": {func(c *status.Cluster) { c.Stores[1].Disk.IsShared = true }, []string{behind}},
+		"damage in the bucket": {
+			func(c *status.Cluster) { c.Stores[0].Backups[0].Rung = status.Failed },
+			[]string{"1 backup was found damaged"},
+		},
 		"a bucket":                 {func(c *status.Cluster) { c.Stores[1].Disk = status.Disk{} }, []string{behind}},
 		"no report":                {func(c *status.Cluster) { c.Daemons[1].Backups = status.BackupReport{} }, []string{behind}},
 		"another daemon is active": {func(c *status.Cluster) { c.Active = "cp1" }, []string{behind}},

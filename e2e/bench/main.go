@@ -88,7 +88,8 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
-	flags.StringVar(&o.only, "only", "", "measure only this part: backup, free-pages, replay, capture, salvage, status, bill, service, outage or members")
+	flags.StringVar(&o.only, "only", "",
+		"measure only this part: backup, free-pages, replay, capture, salvage, status, bill, service, outage or members")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
 	flags.StringVar(&o.baseline, "baseline", "", "another build of etcdha, with which the part free-pages compares this one")

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -73,7 +74,7 @@ func (s *site) eventuallyServe(t *testing.T, members ...*host) {
 func (h *host) written() []string {
 	h.t.Helper()
 	p, err := parsePod(h.read(manifest))
-	check(h.t, err)
+	expect.NoError(h.t, err)
 	return serversIn(p.Spec.Containers[0].Command)
 }
 
@@ -105,7 +106,7 @@ func (s *site) uploadConfig(etcd string) {
 func (h *host) kubeadmWrites(binary, config string) string {
 	h.t.Helper()
 	root := filepath.Join(ownDirs[0], "kubeadm-root")
-	check(h.t, os.MkdirAll(h.path(root+"/tmp"), 0o700))
+	expect.NoError(h.t, os.MkdirAll(h.path(root+"/tmp"), 0o700))
 	h.write(root+"/kubeadm.yaml", config)
 	h.must(binary, "--rootfs="+root, "config", "validate", "--config=/kubeadm.yaml")
 	h.must(binary, "--rootfs="+root, "init", "phase", "control-plane", "apiserver", "--config=/kubeadm.yaml")
@@ -132,6 +133,6 @@ func (s *site) clusterConfig(t *testing.T) string {
 	var m struct {
 		Data map[string]string `json:"data"`
 	}
-	check(t, json.Unmarshal([]byte(body), &m))
+	expect.NoError(t, json.Unmarshal([]byte(body), &m))
 	return m.Data["ClusterConfiguration"]
 }

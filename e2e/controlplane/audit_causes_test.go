@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -105,7 +106,7 @@ func TestCauses(t *testing.T) {
 				cp2.write(etcdManifest, regexp.MustCompile(`--initial-cluster=\S+`).ReplaceAllString(member, "--initial-cluster="+cp2.peer()))
 			},
 			mend: func(typed func(*host) *command) {
-				check(t, os.Remove(cp2.path(manifest)))
+				expect.NoError(t, os.Remove(cp2.path(manifest)))
 				cp2.stopsEtcd()
 				replace := typed(cp1)
 				var settings []string
@@ -210,9 +211,9 @@ func (s *audited) eventuallyFinds(t *testing.T, when, cause string) (remedy stri
 // stopsEtcd removes the etcd of a host with its data.
 func (h *host) stopsEtcd() {
 	h.t.Helper()
-	check(h.t, os.Remove(h.path(etcdManifest)))
+	expect.NoError(h.t, os.Remove(h.path(etcdManifest)))
 	wait.Until(h.t, "etcd has ended", func(context.Context) error { return h.hasLives("etcd.yaml", 0) })
-	check(h.t, os.RemoveAll(h.path("/var/lib/etcd/member")))
+	expect.NoError(h.t, os.RemoveAll(h.path("/var/lib/etcd/member")))
 }
 
 // crashes says of a Pod what kubelet says if its container ends again and again.

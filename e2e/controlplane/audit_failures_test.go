@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -28,7 +29,7 @@ func (s *site) losesLeader(t *testing.T) {
 	predicted := costs[slices.IndexFunc(costs, func(c audit.Cost) bool { return c.Part == audit.PartScheduler })]
 	old, _ := s.holder(elected[1])
 	killed := time.Now()
-	check(t, h.call("Signal", SignalArgs{h.pid(elected[1]), unix.SIGKILL}, nil))
+	expect.NoError(t, h.call("Signal", SignalArgs{h.pid(elected[1]), unix.SIGKILL}, nil))
 	wait.Until(t, "another scheduler leads", func(context.Context) error {
 		holder, err := s.holder(elected[1])
 		if err != nil {
@@ -65,7 +66,7 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 			return s.answersAlways(lb)
 		},
 	}
-	check(t, ip("link set "+h.port()+" down"))
+	expect.NoError(t, ip("link set "+h.port()+" down"))
 	cut := time.Now()
 	const limit = 10 * time.Second
 	late := fmt.Sprint((limit + slack).Seconds()) // its process has to start, too
@@ -88,7 +89,7 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 		}
 	}
 	during()
-	check(t, ip("link set "+h.port()+" up"))
+	expect.NoError(t, ip("link set "+h.port()+" up"))
 }
 
 // writes returns an error unless the first apiserver has stored an object.

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -59,7 +60,7 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 
 	keys := map[string]string{pki + "/sa.key": cp2.read(pki + "/sa.key"), pki + "/sa.pub": cp2.read(pki + "/sa.pub")}
 	for name := range keys {
-		check(t, os.Remove(cp2.path(name)))
+		expect.NoError(t, os.Remove(cp2.path(name)))
 	}
 	cp2.kubeadm(externalEtcd(clientURLs(e1)), "certs", "sa")
 	cp2.restartWith("", 4)
@@ -72,7 +73,7 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 
 	const proxyCA = pki + "/front-proxy-ca.crt"
 	ca := cp1.read(proxyCA)
-	check(t, os.Remove(cp1.path(proxyCA)))
+	expect.NoError(t, os.Remove(cp1.path(proxyCA)))
 	cp1.must("openssl", "req", "-x509", "-key", pki+"/front-proxy-ca.key", "-subj", "/CN=front-proxy-ca", "-days", "10", "-out", proxyCA)
 	s.findsFirst(t, "ca-certificates", "the CA front-proxy-ca in "+proxyCA+" expires on ")
 	cp1.write(proxyCA, ca)

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -61,9 +62,9 @@ func TestAudit(t *testing.T) {
 		if health := s.seenFrom(t, laptop).verdict("endpoint-health"); health != "ok" {
 			t.Errorf("haproxy leaves out the apiserver that is down, and endpoint-health is %s", health)
 		}
-		check(t, os.Remove(cp2.path(manifest)))
+		expect.NoError(t, os.Remove(cp2.path(manifest)))
 		// Without etcd, it would take 30 s to end.
-		check(t, cp2.call("Signal", SignalArgs{cp2.pid("kube-apiserver"), unix.SIGKILL}, nil))
+		expect.NoError(t, cp2.call("Signal", SignalArgs{cp2.pid("kube-apiserver"), unix.SIGKILL}, nil))
 	})
 	s.finds(t, "the node is back without its apiserver", findings, "apiservers-ready")
 	s.seenWithoutServer(t, cp2)
@@ -89,7 +90,7 @@ func TestAudit(t *testing.T) {
 	s.finds(t, "a scheduler works without an election", findings)
 
 	member := e1.read(etcdManifest)
-	check(t, os.Remove(e1.path(etcdManifest)))
+	expect.NoError(t, os.Remove(e1.path(etcdManifest)))
 	s.finds(t, "a member of etcd is down", findings, "etcd-members", "etcd-quorum")
 	e1.write(etcdManifest, strings.ReplaceAll(member, e1.clientURL(), "http://"+e1.address+":2379"))
 	s.finds(t, "the member is back without TLS", findings, "etcd-tls")
@@ -257,8 +258,8 @@ func (s *site) finds(t *testing.T, when string, findings []string, more ...strin
 // expireCertificate makes kubeadm write a certificate for the apiserver that has expired when it starts.
 func (h *host) expireCertificate() {
 	h.t.Helper()
-	check(h.t, os.Remove(h.path(pki+"/apiserver.crt")))
-	check(h.t, os.Remove(h.path(pki+"/apiserver.key")))
+	expect.NoError(h.t, os.Remove(h.path(pki+"/apiserver.crt")))
+	expect.NoError(h.t, os.Remove(h.path(pki+"/apiserver.key")))
 	h.kubeadm(localEtcd("", "new")+"\ncertificateValidityPeriod: 1s", "certs", "apiserver")
 }
 
@@ -288,7 +289,7 @@ func (s *site) mirror(h *host) {
 	const pods = "/api/v1/namespaces/kube-system/pods"
 	for _, file := range h.list(manifests) {
 		var pod map[string]any
-		check(s.t, yaml.Unmarshal([]byte(h.read(manifests+"/"+file)), &pod))
+		expect.NoError(s.t, yaml.Unmarshal([]byte(h.read(manifests+"/"+file)), &pod))
 		name := strings.TrimSuffix(file, ".yaml") + "-" + h.name
 		metadata := pod["metadata"].(map[string]any)
 		annotations, _ := metadata["annotations"].(map[string]any)
@@ -311,7 +312,7 @@ func (s *site) create(path string, object map[string]any) {
 func (s *site) send(method, path string, object map[string]any) {
 	s.t.Helper()
 	data, err := json.Marshal(object)
-	check(s.t, err)
+	expect.NoError(s.t, err)
 	if code, body := s.answer(s.t, s.cps[0], method, path, string(data)); code >= http.StatusBadRequest {
 		s.t.Fatalf("%s %s: %d %s", method, path, code, body)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -29,7 +30,7 @@ func TestCapturedNamespaceComesBack(t *testing.T) {
 	c.startCapture()
 
 	shop := filepath.Join(c.dir, "shop.yaml")
-	check(t, os.WriteFile(shop, []byte(smallShop), 0o600))
+	expect.NoError(t, os.WriteFile(shop, []byte(smallShop), 0o600))
 	c.must("kubectl", "apply", "--server-side", "-f", shop)
 	c.must("kubectl", "-n", "shop", "patch", "secret", "database", "-p", `{"stringData": {"password": "second"}}`)
 	before := c.objects(shop)
@@ -62,7 +63,7 @@ func (c *cluster) startCapture() {
 
 	capture := c.command("etcdha", "snapshot", "capture")
 	capture.Stderr = c.t.Output()
-	check(c.t, capture.Start())
+	expect.NoError(c.t, capture.Start())
 	c.t.Cleanup(func() {
 		_ = capture.Process.Kill()
 		_ = capture.Wait()
@@ -72,6 +73,6 @@ func (c *cluster) startCapture() {
 func (c *cluster) countBackups() int {
 	c.t.Helper()
 	var backups []json.RawMessage
-	check(c.t, json.Unmarshal([]byte(c.stdout("etcdha", "snapshot", "list", "-w", "json")), &backups))
+	expect.NoError(c.t, json.Unmarshal([]byte(c.stdout("etcdha", "snapshot", "list", "-w", "json")), &backups))
 	return len(backups)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/lab"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
@@ -46,11 +47,11 @@ func startCluster(t *testing.T, encryption string) *cluster {
 	t.Helper()
 	dir := t.TempDir()
 	etcd, err := throwaway.New(throwaway.Options{Parent: dir, Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "objects", Quota: 1 << 30, Now: time.Now})
-	check(t, err)
+	expect.NoError(t, err)
 	t.Cleanup(func() { etcd.Close() })
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
-	check(t, etcd.Start(ctx))
+	expect.NoError(t, etcd.Start(ctx))
 	c := &cluster{t: t, dir: dir, etcd: etcd.Config()}
 	for name, content := range map[string]string{
 		"encryption.yaml": encryption,
@@ -58,10 +59,10 @@ func startCluster(t *testing.T, encryption string) *cluster {
 		"kubeconfig": `{apiVersion: v1, kind: Config, current-context: lab, contexts: [{name: lab, context: {cluster: lab, user: admin}}],
   users: [{name: admin, user: {token: lab}}], clusters: [{name: lab, cluster: {server: "` + apiServer + `", insecure-skip-tls-verify: true}}]}`,
 	} {
-		check(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		expect.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	_, err = output("openssl", "genrsa", "-out", filepath.Join(dir, "accounts.key"), "2048")
-	check(t, err)
+	expect.NoError(t, err)
 	c.start("kube-apiserver", "--etcd-servers="+c.etcd.Endpoints[0], "--etcd-cafile="+c.etcd.CACert, "--etcd-certfile="+c.etcd.Cert, "--etcd-keyfile="+c.etcd.Key,
 		"--bind-address=127.0.0.1", "--advertise-address=192.0.2.1", "--secure-port=16443", "--cert-dir="+dir, "--token-auth-file="+filepath.Join(dir, "tokens"), "--authorization-mode=RBAC",
 		"--service-account-issuer=https://lab", "--service-account-key-file="+filepath.Join(dir, "accounts.key"), "--service-account-signing-key-file="+filepath.Join(dir, "accounts.key"),
@@ -76,10 +77,10 @@ func startCluster(t *testing.T, encryption string) *cluster {
 func (c *cluster) start(name string, args ...string) {
 	c.t.Helper()
 	log, err := os.Create(filepath.Join(c.t.ArtifactDir(), name+".log"))
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	cmd := exec.Command(tool("kubernetes/"+name), args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = lab.FrugalGo, log, log
-	check(c.t, cmd.Start())
+	expect.NoError(c.t, cmd.Start())
 	c.t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGKILL)
 		_ = cmd.Wait()

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -124,7 +125,7 @@ func (f *fleet) attending(on *host, daemons []*daemon, age time.Duration) []*dae
 				Who   string
 				Since time.Time
 			}
-			check(f.t, json.Unmarshal(kv.Value, &entry))
+			expect.NoError(f.t, json.Unmarshal(kv.Value, &entry))
 			since[entry.Who] = entry.Since
 		}
 		return nil

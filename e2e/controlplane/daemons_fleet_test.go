@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -112,7 +113,7 @@ func (f *fleet) client(h *host) *clientv3.Client {
 			Endpoints: []string{h.clientURL()}, Logger: zap.NewNop(), TLS: tlsOf(f.t, h),
 			DialKeepAliveTime: time.Second, DialKeepAliveTimeout: time.Second,
 		})
-		check(f.t, err)
+		expect.NoError(f.t, err)
 		f.t.Cleanup(func() { _ = client.Close() })
 		f.clients[h] = client
 	}
@@ -124,7 +125,7 @@ func (f *fleet) client(h *host) *clientv3.Client {
 func tlsOf(t *testing.T, h *host) *tls.Config {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(h.path(pki+"/etcd/healthcheck-client.crt"), h.path(pki+"/etcd/healthcheck-client.key"))
-	check(t, err)
+	expect.NoError(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(h.read(pki + "/etcd/ca.crt")))
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS12}
@@ -148,7 +149,7 @@ func newStore(h *host) *store {
 	s := &store{h: h, accessKey: "fleet", secretKey: strings.Repeat("not-a-secret", 3)}
 	data := "/var/lib/etcdha/s3"
 	for _, dir := range []string{data + "/iam", data + "/objects"} {
-		check(h.t, os.MkdirAll(h.path(dir), 0o700))
+		expect.NoError(h.t, os.MkdirAll(h.path(dir), 0o700))
 	}
 	h.start("env", "ROOT_ACCESS_KEY="+s.accessKey, "ROOT_SECRET_KEY="+s.secretKey,
 		tool("versitygw"), "--port", h.address+":"+storePort, "--iam-dir", data+"/iam", "--access-log", h.log("requests"),

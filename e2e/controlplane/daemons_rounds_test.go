@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -60,9 +61,9 @@ func (f *fleet) suspendActive(t *term) func() {
 }
 
 func (f *fleet) cutOff(t *term) func() {
-	check(f.t, ip("link set "+t.by.h.port()+" down"))
+	expect.NoError(f.t, ip("link set "+t.by.h.port()+" down"))
 	return func() {
-		check(f.t, ip("link set "+t.by.h.port()+" up"))
+		expect.NoError(f.t, ip("link set "+t.by.h.port()+" up"))
 		f.noticed(t)
 	}
 }
@@ -87,10 +88,10 @@ func (f *fleet) cutOffFromMembers(t *term) func() {
 func (f *fleet) killActiveAndLeader(t *term) func() {
 	leader := f.etcdLeader()
 	pid := leader.pid("etcd")
-	check(f.t, leader.call("Signal", SignalArgs{pid, unix.SIGSTOP}, nil))
+	expect.NoError(f.t, leader.call("Signal", SignalArgs{pid, unix.SIGSTOP}, nil))
 	t.by.kill()
 	return func() {
-		check(f.t, leader.call("Signal", SignalArgs{pid, unix.SIGCONT}, nil))
+		expect.NoError(f.t, leader.call("Signal", SignalArgs{pid, unix.SIGCONT}, nil))
 		t.by.run()
 	}
 }
@@ -161,7 +162,7 @@ func (f *fleet) until(moment string) {
 	before, deadline := f.count(moment), time.Now().Add(3*slotPeriod)
 	for size := int64(0); time.Now().Before(deadline); time.Sleep(time.Millisecond / 5) {
 		log, err := os.Stat(f.store.h.log("requests"))
-		check(f.t, err)
+		expect.NoError(f.t, err)
 		if log.Size() == size {
 			continue // reading the whole log would take too long
 		}

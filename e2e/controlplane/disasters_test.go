@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -18,7 +19,7 @@ import (
 func script(t *testing.T, page, heading string) []string {
 	t.Helper()
 	blocks, err := manual.Blocks("docs/"+page, heading, "sh")
-	check(t, err)
+	expect.NoError(t, err)
 	return blocks
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -96,13 +97,13 @@ func (c *cluster) editsAreLogged() {
 func (c *cluster) everyType() (file string) {
 	c.t.Helper()
 	manifests, err := os.ReadFile("testdata/every-type.yaml")
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	for i := range *many {
 		manifests = fmt.Appendf(manifests, "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: many-%d, namespace: shop, labels: {half: %q}}, data: {content: %q}}\n",
 			i, []string{"first", "second"}[i%2], strings.Repeat("content ", 128))
 	}
 	file = filepath.Join(c.dir, "every-type.yaml")
-	check(c.t, os.WriteFile(file, manifests, 0o600))
+	expect.NoError(c.t, os.WriteFile(file, manifests, 0o600))
 	return file
 }
 
@@ -215,7 +216,7 @@ func (n numbers) logged() (sum int) {
 func (c *cluster) apply(manifests string) {
 	c.t.Helper()
 	file := filepath.Join(c.dir, "extracted.yaml")
-	check(c.t, os.WriteFile(file, []byte(manifests), 0o600))
+	expect.NoError(c.t, os.WriteFile(file, []byte(manifests), 0o600))
 	last := ""
 	defer func() {
 		if c.t.Failed() {
@@ -234,7 +235,8 @@ func (c *cluster) apply(manifests string) {
 func (c *cluster) garbageIsCollected() {
 	c.t.Helper()
 	orphan := filepath.Join(c.dir, "orphan.yaml")
-	check(c.t, os.WriteFile(orphan, []byte(`{apiVersion: v1, kind: ConfigMap, metadata: {name: orphan, namespace: shop, ownerReferences:
+	expect.NoError(c.t, os.WriteFile(orphan, []byte(`{apiVersion: v1, kind: ConfigMap, metadata: {name: orphan, namespace: shop,
+  ownerReferences:
   [{apiVersion: v1, kind: ConfigMap, name: gone, uid: 11111111-2222-3333-4444-555555555555}]}}`), 0o600))
 	c.must("kubectl", "create", "-f", orphan)
 	c.must("kubectl", "create", "namespace", "other")
@@ -265,10 +267,10 @@ func (c *cluster) objects(file string) (all []served) {
 	c.t.Helper()
 	var list struct{ Items []map[string]any }
 	content := []byte(c.stdout("kubectl", "get", "-f", file, "-o", "json", "--ignore-not-found"))
-	check(c.t, json.Unmarshal(content, &list))
+	expect.NoError(c.t, json.Unmarshal(content, &list))
 	if list.Items == nil { // a single object is not in a list
 		list.Items = make([]map[string]any, 1)
-		check(c.t, json.Unmarshal(content, &list.Items[0]))
+		expect.NoError(c.t, json.Unmarshal(content, &list.Items[0]))
 	}
 	for _, o := range list.Items {
 		metadata := o["metadata"].(map[string]any)

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -41,7 +42,7 @@ func newHost(t *testing.T, name, address string) *host {
 	t.Helper()
 	h := &host{t: t, name: name, address: address, dir: t.TempDir()}
 	log, err := os.Create(h.log("host"))
-	check(t, err)
+	expect.NoError(t, err)
 	defer log.Close()
 	h.cmd = exec.Command(os.Args[0])
 	h.cmd.Stdout, h.cmd.Stderr = log, log
@@ -50,9 +51,9 @@ func newHost(t *testing.T, name, address string) *host {
 		Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS,
 		Setpgid:    true, // see prefer
 	}
-	check(t, h.cmd.Start())
+	expect.NoError(t, h.cmd.Start())
 	t.Cleanup(h.stop)
-	check(t, ip(
+	expect.NoError(t, ip(
 		fmt.Sprintf("link add %s type veth peer name eth0 netns %d", h.port(), h.cmd.Process.Pid),
 		"link set "+h.port()+" master "+bridge+" up",
 	))
@@ -60,7 +61,7 @@ func newHost(t *testing.T, name, address string) *host {
 		h.rpc, err = rpc.Dial("unix", filepath.Join(h.dir, "socket"))
 		return err
 	})
-	check(t, h.call("Boot", address, nil))
+	expect.NoError(t, h.call("Boot", address, nil))
 	h.installSystemctl()
 	return h
 }
@@ -82,7 +83,7 @@ const (
 func prefer(t *testing.T, nice int, hosts ...*host) {
 	t.Helper()
 	for _, h := range hosts {
-		check(t, unix.Setpriority(unix.PRIO_PGRP, h.cmd.Process.Pid, nice))
+		expect.NoError(t, unix.Setpriority(unix.PRIO_PGRP, h.cmd.Process.Pid, nice))
 	}
 }
 
@@ -135,7 +136,7 @@ func (h *host) path(name string) string {
 func (h *host) read(name string) string {
 	h.t.Helper()
 	data, err := os.ReadFile(h.path(name))
-	check(h.t, err)
+	expect.NoError(h.t, err)
 	return string(data)
 }
 
@@ -143,10 +144,10 @@ func (h *host) read(name string) string {
 func (h *host) write(name, data string) {
 	h.t.Helper()
 	file := h.path(name)
-	check(h.t, os.MkdirAll(filepath.Dir(file), 0o700))
+	expect.NoError(h.t, os.MkdirAll(filepath.Dir(file), 0o700))
 	temporary := filepath.Join(filepath.Dir(file), ".new-"+filepath.Base(file))
-	check(h.t, os.WriteFile(temporary, []byte(data), 0o600))
-	check(h.t, os.Rename(temporary, file))
+	expect.NoError(h.t, os.WriteFile(temporary, []byte(data), 0o600))
+	expect.NoError(h.t, os.Rename(temporary, file))
 }
 
 // command is a command that runs on a host.
@@ -162,7 +163,7 @@ func (h *host) start(args ...string) *command {
 	h.t.Helper()
 	name := fmt.Sprintf("%03d-%s", commands.Add(1), filepath.Base(args[0]))
 	c := &command{h: h, line: strings.Join(args, " "), out: h.log(name + ".out"), errs: h.log(name + ".err")}
-	check(h.t, h.call("Start", StartArgs{Args: args, Stdout: c.out, Stderr: c.errs}, &c.pid))
+	expect.NoError(h.t, h.call("Start", StartArgs{Args: args, Stdout: c.out, Stderr: c.errs}, &c.pid))
 	return c
 }
 
@@ -197,7 +198,7 @@ func tail(text string) string { return text[max(0, len(text)-2000):] }
 func (c *command) wait() result {
 	c.h.t.Helper()
 	r := result{line: c.h.name + "# " + c.line}
-	check(c.h.t, c.h.call("Wait", c.pid, &r.code))
+	expect.NoError(c.h.t, c.h.call("Wait", c.pid, &r.code))
 	r.stdout, r.stderr = c.stdout(), c.stderr()
 	return r
 }
@@ -205,7 +206,7 @@ func (c *command) wait() result {
 // ended reports whether the command has ended.
 func (c *command) ended() bool {
 	var ended bool
-	check(c.h.t, c.h.call("Ended", c.pid, &ended))
+	expect.NoError(c.h.t, c.h.call("Ended", c.pid, &ended))
 	return ended
 }
 
@@ -236,7 +237,7 @@ func (h *host) must(args ...string) result {
 func (h *host) probe(t *testing.T, url string) error {
 	t.Helper()
 	var status int
-	check(t, h.call("Probe", url, &status))
+	expect.NoError(t, h.call("Probe", url, &status))
 	return wait.That(status == http.StatusOK, "%s: status %d", url, status)
 }
 
@@ -250,7 +251,7 @@ func (h *host) checkEtcd(members ...*host) error {
 func (h *host) runs() []Run {
 	h.t.Helper()
 	var all []Run
-	check(h.t, h.call("Runs", struct{}{}, &all))
+	expect.NoError(h.t, h.call("Runs", struct{}{}, &all))
 	return all
 }
 
@@ -267,7 +268,7 @@ type Run struct {
 func (h *host) list(dir string) []string {
 	h.t.Helper()
 	entries, err := os.ReadDir(h.path(dir))
-	check(h.t, err)
+	expect.NoError(h.t, err)
 	var names []string
 	for _, e := range entries {
 		names = append(names, e.Name())

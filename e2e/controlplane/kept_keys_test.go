@@ -16,12 +16,12 @@ import (
 func (c *cluster) keptFilesDecrypt() {
 	c.t.Helper()
 	key, err := age.GenerateX25519Identity()
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	identity, kept := filepath.Join(c.dir, "identity"), filepath.Join(c.dir, "kept.yaml")
-	check(c.t, os.WriteFile(identity, []byte(key.String()), 0o600))
+	expect.NoError(c.t, os.WriteFile(identity, []byte(key.String()), 0o600))
 	rehearseWith := func(config string) string {
 		store := "--store=" + c.t.TempDir()
-		check(c.t, os.WriteFile(kept, []byte(config), 0o600))
+		expect.NoError(c.t, os.WriteFile(kept, []byte(config), 0o600))
 		c.must("etcdha", "snapshot", "save", store, "--with-files="+kept, "--encrypt-to="+key.Recipient().String())
 		return c.must("etcdha", "restore", "rehearse", "latest", store, "--members=1", "--identity="+identity)
 	}

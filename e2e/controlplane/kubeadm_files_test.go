@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A rewired file equals, byte for byte, what kubeadm writes for the new list. The test has files of two
@@ -61,10 +63,10 @@ func (k kubeadmRelease) writes(h *host, config string) string {
 		return h.kubeadmWrites(tool("kubernetes/kubeadm"), config)
 	}
 	records, err := filepath.Glob("testdata/kubeadm-1.30/*.txtar")
-	check(h.t, err)
+	expect.NoError(h.t, err)
 	for _, record := range records {
 		archive, err := txtar.ParseFile(record)
-		check(h.t, err)
+		expect.NoError(h.t, err)
 		if string(archive.Files[0].Data) == config {
 			return string(archive.Files[1].Data)
 		}

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const bridge = "lab0"
@@ -62,8 +64,8 @@ func newNetwork(t *testing.T) string {
 	t.Helper()
 	sum := crc32.ChecksumIEEE([]byte(t.Name()))
 	network := fmt.Sprintf("100.%d.%d", 64+sum>>8%64, sum%256)
-	check(t, ip("addr add "+network+".1/24 dev "+bridge)) // fails if the names of two running tests have the same sum
-	t.Cleanup(func() { check(t, ip("addr del "+network+".1/24 dev "+bridge)) })
+	expect.NoError(t, ip("addr add "+network+".1/24 dev "+bridge)) // fails if the names of two running tests have the same sum
+	t.Cleanup(func() { expect.NoError(t, ip("addr del "+network+".1/24 dev "+bridge)) })
 	return network
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -56,7 +57,7 @@ func TestLoadBalancer(t *testing.T) {
 		u.flow(t)
 		behindNginx.flow(t)
 		pod := h.read(manifest)
-		check(t, os.Remove(h.path(manifest)))
+		expect.NoError(t, os.Remove(h.path(manifest)))
 		wait.Until(t, "the apiserver of "+h.name+" has ended", func(context.Context) error { return h.hasLives("kube-apiserver.yaml", 0) })
 		u.flow(t)
 		behindNginx.stop(t, 1)
@@ -67,7 +68,7 @@ func TestLoadBalancer(t *testing.T) {
 	}
 	u.stop(t, len(s.cps))
 
-	check(t, os.Remove(s.cps[1].path(etcdManifest)))
+	expect.NoError(t, os.Remove(s.cps[1].path(etcdManifest)))
 	lb.leadsTo(t, "7443", "cp1 ok", "cp2 fail")
 	lb.leadsTo(t, "6443", "cp1 ok")
 	for port, want := range map[string]string{"6443": "ok", "7443": "fail"} {
@@ -125,13 +126,13 @@ func (h *host) acceptsConfigurations(t *testing.T) {
 		{"*.conf", nginxConfig, append(slices.Clone(nginx), "-t")},
 	} {
 		files, err := filepath.Glob("../../internal/loadbalancer/testdata/" + program.files)
-		check(t, err)
+		expect.NoError(t, err)
 		if len(files) == 0 {
 			t.Errorf("there is no %s", program.files)
 		}
 		for _, file := range files {
 			data, err := os.ReadFile(file)
-			check(t, err)
+			expect.NoError(t, err)
 			h.write(program.config, string(data))
 			h.must(program.accept...)
 		}

@@ -70,11 +70,3 @@ func output(name string, args ...string) (string, error) {
 	}
 	return string(out), nil
 }
-
-// check ends the test unless err is nil.
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

@@ -13,6 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -95,10 +96,10 @@ func (k *kubernetes) prunes(t *testing.T) {
 func (k *kubernetes) takesRules(t *testing.T) {
 	k = &kubernetes{k.h.in(t)}
 	rules, err := os.ReadFile("../../deploy/prometheus/etcdha.rules.yaml")
-	check(t, err)
+	expect.NoError(t, err)
 	k.h.write("/etc/kubernetes/deploy/prometheus/etcdha.rules.yaml", string(rules))
 	docs, err := os.ReadFile("../../docs/kubernetes.md")
-	check(t, err)
+	expect.NoError(t, err)
 	_, rest, _ := strings.Cut(string(docs), "    { printf")
 	command, _, found := strings.Cut(rest, "\n\n")
 	if !found {
@@ -152,7 +153,7 @@ func (k *kubernetes) namespace(t *testing.T, name, security string) {
 func configuration(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs(configurations + name + ".yaml")
-	check(t, err)
+	expect.NoError(t, err)
 	return path
 }
 
@@ -165,7 +166,7 @@ func (k *kubernetes) printed(t *testing.T, namespace string, r rendering) string
 func (k *kubernetes) templated(t *testing.T, namespace string, r rendering) string {
 	t.Helper()
 	dir, err := filepath.Abs(chart)
-	check(t, err)
+	expect.NoError(t, err)
 	args := []string{
 		tool("helm"), "template", "etcdha", dir, "--namespace=" + namespace, "--set-file=config=" + configuration(t, r.config),
 		"--set=image.repository=registry.example/etcdha", "--set=image.tag=1.2.3",
@@ -182,10 +183,10 @@ func (k *kubernetes) holds(t *testing.T, namespace, text string) {
 	t.Helper()
 	for _, document := range strings.Split(text, "\n---\n")[1:] {
 		var want, got any
-		check(t, yaml.Unmarshal([]byte(document+"\n"), &want))
+		expect.NoError(t, yaml.Unmarshal([]byte(document+"\n"), &want))
 		o := want.(map[string]any)
 		kind, name := o["kind"].(string), o["metadata"].(map[string]any)["name"].(string)
-		check(t, yaml.Unmarshal([]byte(k.kubectl(t, "-n", namespace, "get", kind, name, "-o", "json").stdout), &got))
+		expect.NoError(t, yaml.Unmarshal([]byte(k.kubectl(t, "-n", namespace, "get", kind, name, "-o", "json").stdout), &got))
 		if missing := missing("", want, got); len(missing) > 0 {
 			t.Errorf("%s %s differs:\n%s", kind, name, strings.Join(missing, "\n"))
 		}
@@ -219,7 +220,7 @@ func missing(path string, want, got any) (list []string) {
 func (k *kubernetes) applyMonitoringCRDs(t *testing.T) {
 	t.Helper()
 	crds, err := os.ReadFile(chart + "/../testdata/monitoring-crds.yaml")
-	check(t, err)
+	expect.NoError(t, err)
 	k.apply(t, string(crds))
 	wait.Until(t, "the types of the Prometheus operator are served", func(context.Context) error {
 		served := strings.Count(k.kubectl(t, "api-resources", "-o", "name").stdout, ".monitoring.coreos.com")

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // oldVersionsComeBack deletes objects that nobody has written for years. The kube-apiserver takes what was extracted, and serves it
@@ -18,7 +20,7 @@ func (c *cluster) oldVersionsComeBack() {
 	c.t.Helper()
 	c.must("kubectl", "create", "namespace", "old")
 	archive, err := txtar.ParseFile("testdata/old-versions.txtar")
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	for _, f := range archive.Files {
 		c.must("etcd37/etcdctl", "put", "/registry/"+f.Name, string(f.Data))
 	}
@@ -30,14 +32,14 @@ func (c *cluster) oldVersionsComeBack() {
 			Kind     string
 			Metadata struct{ Name, Namespace string }
 		}
-		check(c.t, json.Unmarshal(f.Data, &o))
+		expect.NoError(c.t, json.Unmarshal(f.Data, &o))
 		args := []string{"snapshot", "extract", snapshot, strings.ToLower(o.Kind) + "/" + o.Metadata.Name}
 		if o.Metadata.Namespace != "" {
 			args = append(args, "--namespace="+o.Metadata.Namespace)
 		}
 		extracted += c.stdout("etcdha", args...)
 	}
-	check(c.t, os.WriteFile(manifests, []byte(extracted), 0o600))
+	expect.NoError(c.t, os.WriteFile(manifests, []byte(extracted), 0o600))
 	before := c.objects(manifests)
 	c.must("kubectl", "delete", "-f", manifests)
 	c.must("kubectl", "apply", "--server-side", "-f", manifests)

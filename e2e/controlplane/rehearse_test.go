@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
@@ -129,7 +130,7 @@ func (k *original) kubectl(args ...string) string {
 func (k *original) apply(objects string) {
 	k.t.Helper()
 	file := filepath.Join(k.t.TempDir(), "objects.yaml")
-	check(k.t, os.WriteFile(file, []byte(objects), 0o600))
+	expect.NoError(k.t, os.WriteFile(file, []byte(objects), 0o600))
 	k.kubectl("apply", "--filename="+file)
 }
 
@@ -137,9 +138,9 @@ func (k *original) apply(objects string) {
 func newOriginal(t *testing.T) *original {
 	t.Helper()
 	k := &original{t: t, encryption: filepath.Join(t.TempDir(), "encryption.yaml")}
-	check(t, os.WriteFile(k.encryption, fmt.Appendf(nil, encryption, "first"), 0o600))
+	expect.NoError(t, os.WriteFile(k.encryption, fmt.Appendf(nil, encryption, "first"), 0o600))
 	l, err := net.Listen("tcp", "192.0.2.1:0")
-	check(t, err)
+	expect.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	k.webhook = l.Addr().String()
 	go func() {
@@ -155,12 +156,12 @@ func newOriginal(t *testing.T) *original {
 	k.Cluster, err = throwaway.New(throwaway.Options{
 		Parent: t.TempDir(), Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "kubernetes", Quota: 1 << 30, Now: time.Now,
 	})
-	check(t, err)
+	expect.NoError(t, err)
 	t.Cleanup(func() { _ = k.Close() }) // usually closed before
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
-	check(t, k.Start(ctx))
-	check(t, k.StartAPIServer(ctx, []string{tool("kubernetes/kube-apiserver"), "--encryption-provider-config=" + k.encryption}))
+	expect.NoError(t, k.Start(ctx))
+	expect.NoError(t, k.StartAPIServer(ctx, []string{tool("kubernetes/kube-apiserver"), "--encryption-provider-config=" + k.encryption}))
 	k.apply(fmt.Sprintf(world, k.webhook))
 	wait.Until(t, "orders are served", func(context.Context) error { // kubectl wait would fail at once on a CRD without conditions
 		return contains(k.kubectl("get", "crd/orders.example.com", "-o", "jsonpath={.status}"), `"status":"True","type":"Established"`)
@@ -191,7 +192,7 @@ func (k *original) save(store string) {
 	k.t.Helper()
 	config := k.Config()
 	_, err := output(tool("etcdha"), "snapshot", "save", "--store="+store, "--endpoints="+config.Endpoints[0], "--cacert="+config.CACert, "--cert="+config.Cert, "--key="+config.Key)
-	check(k.t, err)
+	expect.NoError(k.t, err)
 }
 
 // rehearsed is the output of a rehearsal for programs.
@@ -217,7 +218,7 @@ func rehearse(t *testing.T, store, spool string, args ...string) (r rehearsed, s
 	cmd.Stderr = &errs
 	out, err := cmd.Output()
 	if len(out) > 0 {
-		check(t, json.Unmarshal(out, &r))
+		expect.NoError(t, json.Unmarshal(out, &r))
 	} else if err == nil {
 		t.Fatal("a rehearsal without output")
 	}
@@ -238,18 +239,18 @@ func TestRehearsalServesEveryObject(t *testing.T) {
 	good, broken := t.TempDir(), t.TempDir() // stores
 	objects := k.count() + 2
 	host, port, err := net.SplitHostPort(k.webhook)
-	check(t, err)
+	expect.NoError(t, err)
 	k.apply(fmt.Sprintf(aggregated, host, port))
 	k.save(good)
 	// A value that no apiserver can decode makes every list of its type fail.
 	config := k.Config()
 	client, err := config.Dial(config.Endpoints[0])
-	check(t, err)
+	expect.NoError(t, err)
 	defer client.Close()
 	_, err = client.Put(t.Context(), "/registry/configmaps/shop/broken", "k8s\x00broken")
-	check(t, err)
+	expect.NoError(t, err)
 	k.save(broken)
-	check(t, k.Close())
+	expect.NoError(t, k.Close())
 	keys := "--encryption-provider-config=" + k.encryption
 
 	t.Run("every object", func(t *testing.T) {
@@ -275,7 +276,7 @@ func TestRehearsalServesEveryObject(t *testing.T) {
 			t.Errorf("exit %d, %+v\n%s", code, r, stderr)
 		}
 		kept, err := filepath.Glob(filepath.Join(spool, "*"))
-		check(t, err)
+		expect.NoError(t, err)
 		if len(kept) != 2 || !strings.HasSuffix(kept[0], "-kube-apiserver.log") || !strings.HasSuffix(kept[1], "-m1.log") {
 			t.Errorf("after that, there is %q", kept)
 		}
@@ -287,7 +288,7 @@ func TestRehearsalServesEveryObject(t *testing.T) {
 // rehearsedWrongly checks that nothing is recorded of a backup if only the command line was wrong.
 func (k *original) rehearsedWrongly(t *testing.T, store, keys string) {
 	other := filepath.Join(t.TempDir(), "other.yaml")
-	check(t, os.WriteFile(other, fmt.Appendf(nil, encryption, "second"), 0o600))
+	expect.NoError(t, os.WriteFile(other, fmt.Appendf(nil, encryption, "second"), 0o600))
 	for name, test := range map[string]struct {
 		args       []string
 		code       int
@@ -309,7 +310,7 @@ func (k *original) rehearsedWrongly(t *testing.T, store, keys string) {
 func reports(t *testing.T, store string) []string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(store, "*/*/snapshots/*/reports/*"))
-	check(t, err)
+	expect.NoError(t, err)
 	return found
 }
 
@@ -329,7 +330,7 @@ func interrupted(t *testing.T, store, keys string) {
 	for i := range moments {
 		signal := []syscall.Signal{syscall.SIGINT, syscall.SIGKILL}[i%2]
 		cmd := rehearsal(store, spool, keys)
-		check(t, cmd.Start())
+		expect.NoError(t, cmd.Start())
 		time.Sleep(took * time.Duration(i+1) / (moments + 1))
 		_ = cmd.Process.Signal(signal) // it may have ended
 		_ = cmd.Wait()
@@ -338,7 +339,7 @@ func interrupted(t *testing.T, store, keys string) {
 			return wait.That(len(left) == 0, "%q", left)
 		})
 		left, err := os.ReadDir(spool)
-		check(t, err)
+		expect.NoError(t, err)
 		if signal == syscall.SIGINT && len(left) > 0 {
 			t.Errorf("interrupted after %d of %d parts, it has left %v", i+1, moments+1, left)
 		}
@@ -353,7 +354,7 @@ func interrupted(t *testing.T, store, keys string) {
 func naming(t *testing.T, dir string) (lines []string) {
 	t.Helper()
 	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	check(t, err)
+	expect.NoError(t, err)
 	for _, file := range files {
 		line, err := os.ReadFile(file)
 		if err == nil && strings.Contains(string(line), dir) { // otherwise it has ended

@@ -16,6 +16,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -32,7 +33,7 @@ func TestRestoredTwice(t *testing.T) {
 	s.creates(t, "late")
 	s.saves(store, s.etcds[0])
 	backups, err := filepath.Glob(filepath.Join(store, "*/*/snapshots/*"))
-	check(t, err)
+	expect.NoError(t, err)
 
 	s.isRestored(t, 0, store, map[string]bool{"kept": true, "harmful": false, "late": false}, "--at="+moment, "--without=configmaps/harmful", "--namespace=default")
 	s.etcds[1].putsBack()
@@ -84,7 +85,7 @@ func (s *site) isRestored(t *testing.T, i int, store string, served map[string]b
 		s.saves(store, s.etcds[i]) // of the first restored cluster, whose revisions were raised
 	}
 	for _, cp := range s.cps {
-		check(t, os.Remove(cp.path(manifest)))
+		expect.NoError(t, os.Remove(cp.path(manifest)))
 	}
 	for _, cp := range s.cps {
 		wait.Until(t, "the apiserver of "+cp.name+" has ended", func(context.Context) error {
@@ -161,7 +162,7 @@ func (s *site) creates(t *testing.T, name string) (revision string) {
 	var created struct {
 		Metadata struct{ ResourceVersion string }
 	}
-	check(t, json.Unmarshal([]byte(body), &created))
+	expect.NoError(t, json.Unmarshal([]byte(body), &created))
 	return created.Metadata.ResourceVersion
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -121,14 +122,14 @@ func newClient(t *testing.T, kubeconfig string) *http.Client {
 			} `json:"user"`
 		} `json:"users"`
 	}
-	check(t, yaml.Unmarshal([]byte(kubeconfig), &config))
+	expect.NoError(t, yaml.Unmarshal([]byte(kubeconfig), &config))
 	decode := func(s string) []byte {
 		data, err := base64.StdEncoding.DecodeString(s)
-		check(t, err)
+		expect.NoError(t, err)
 		return data
 	}
 	pair, err := tls.X509KeyPair(decode(config.Users[0].User.Cert), decode(config.Users[0].User.Key))
-	check(t, err)
+	expect.NoError(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(decode(config.Clusters[0].Cluster.CA))
 	transport := &http.Transport{

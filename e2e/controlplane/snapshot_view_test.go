@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
@@ -19,29 +20,29 @@ import (
 // and with the permissions of the drop-in for the systemd service.
 func TestCopiesInEveryView(t *testing.T) {
 	c, err := throwaway.New(throwaway.Options{Parent: t.TempDir(), Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "views", Quota: 1 << 30, Now: time.Now})
-	check(t, err)
+	expect.NoError(t, err)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
-	check(t, c.Start(ctx))
+	expect.NoError(t, c.Start(ctx))
 	config, data := c.Config(), c.Members[0].DataDir
 	client, err := config.Dial(config.Endpoints[0])
-	check(t, err)
+	expect.NoError(t, err)
 	defer client.Close()
 	for i := range 20 {
 		_, err := client.Put(ctx, fmt.Sprintf("/registry/configmaps/default/%d", i), strings.Repeat("k8s", 1<<20/3))
-		check(t, err)
+		expect.NoError(t, err)
 	}
 
 	// The user of the service can read its credentials and write its own directory, as with LoadCredential= and StateDirectory=.
 	service := filepath.Join(os.TempDir(), "etcdha-service-"+filepath.Base(c.Dir))
-	check(t, os.Mkdir(service, 0o777))
-	t.Cleanup(func() { check(t, os.RemoveAll(service)) })
-	check(t, os.Chmod(service, 0o777)) // despite the umask
+	expect.NoError(t, os.Mkdir(service, 0o777))
+	t.Cleanup(func() { expect.NoError(t, os.RemoveAll(service)) })
+	expect.NoError(t, os.Chmod(service, 0o777)) // despite the umask
 	for from, to := range map[string]string{config.CACert: "ca.crt", config.Cert: "client.crt", config.Key: "client.key", tool("etcdha"): "etcdha"} {
 		content, err := os.ReadFile(from)
-		check(t, err)
-		check(t, os.WriteFile(filepath.Join(service, to), content, 0o755))
+		expect.NoError(t, err)
+		expect.NoError(t, os.WriteFile(filepath.Join(service, to), content, 0o755))
 	}
 	save := fmt.Sprintf("exec %[1]s/etcdha snapshot save %[1]s/snapshot.db --endpoints=%[2]s --cacert=%[1]s/ca.crt --cert=%[1]s/client.crt --key=%[1]s/client.key ",
 		service, config.Endpoints[0])
@@ -61,7 +62,7 @@ func TestCopiesInEveryView(t *testing.T) {
 			if out, err := output("unshare", args...); err != nil || !strings.Contains(out, view.log) {
 				t.Errorf("want %q: %v\n%s", view.log, err, out)
 			}
-			check(t, os.Remove(filepath.Join(service, "snapshot.db")))
+			expect.NoError(t, os.Remove(filepath.Join(service, "snapshot.db")))
 		})
 	}
 }

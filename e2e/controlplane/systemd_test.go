@@ -2,7 +2,11 @@
 
 package controlplane
 
-import "os"
+import (
+	"os"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+)
 
 const systemdDir = "/etc/kubernetes/systemd"
 
@@ -10,5 +14,5 @@ const systemdDir = "/etc/kubernetes/systemd"
 func (h *host) installSystemctl() {
 	h.t.Helper()
 	h.write(systemdDir+"/systemctl", "#!/bin/sh\n[ \"$1\" = show ]\n")
-	check(h.t, os.Chmod(h.path(systemdDir+"/systemctl"), 0o755))
+	expect.NoError(h.t, os.Chmod(h.path(systemdDir+"/systemctl"), 0o755))
 }

@@ -19,6 +19,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -35,7 +36,7 @@ func boot(t *testing.T, shares ...string) *host {
 	t.Helper()
 	cgroup := newCgroup(t)
 	log, err := os.Create(filepath.Join(t.TempDir(), "boot.log"))
-	check(t, err)
+	expect.NoError(t, err)
 	defer log.Close()
 	cmd := exec.Command("sh", append([]string{"testdata/boot.sh", t.TempDir(), "bin=" + tree + "/bin", "published=" + work + "/published"}, shares...)...)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -44,7 +45,7 @@ func boot(t *testing.T, shares ...string) *host {
 		UseCgroupFD: true, CgroupFD: int(cgroup.Fd()), Setsid: true, Pdeathsig: syscall.SIGKILL,
 	}
 	runtime.LockOSThread() // the parent-death signal is sent when the thread ends, which is now after the test
-	check(t, cmd.Start())
+	expect.NoError(t, cmd.Start())
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 
 	h := &host{t: t, pid: cmd.Process.Pid, env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root", "LANG=C.UTF-8"}}
@@ -126,7 +127,7 @@ done`)
 	var pod struct {
 		Spec struct{ Containers []struct{ Command []string } }
 	}
-	check(h.t, yaml.Unmarshal([]byte(h.must("cat /etc/kubernetes/manifests/etcd.yaml")), &pod))
+	expect.NoError(h.t, yaml.Unmarshal([]byte(h.must("cat /etc/kubernetes/manifests/etcd.yaml")), &pod))
 	h.etcd(pod.Spec.Containers[0].Command[1:]...)
 	h.must(`cd /etc/kubernetes/pki/etcd
 ` + etcdctl + ` --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert peer.crt --key peer.key put /registry/namespaces/default x`)
@@ -165,13 +166,13 @@ func findCgroup() error {
 func newCgroup(t *testing.T) *os.File {
 	t.Helper()
 	dir, err := os.MkdirTemp(filepath.Dir(cgroups), fmt.Sprint(filepath.Base(cgroups), os.Getpid(), "-"))
-	check(t, err)
+	expect.NoError(t, err)
 	t.Cleanup(func() {
 		wait.Until(t, dir+" is removed", func(context.Context) error { return removeCgroup(dir) })
 	})
-	check(t, os.Chmod(dir, 0o755))
+	expect.NoError(t, os.Chmod(dir, 0o755))
 	f, err := os.Open(dir)
-	check(t, err)
+	expect.NoError(t, err)
 	t.Cleanup(func() { f.Close() })
 	return f
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
@@ -72,17 +73,9 @@ func blocks(page, heading string) ([]string, error) {
 func lines(t *testing.T, heading string, count int) []string {
 	t.Helper()
 	found, err := blocks("install.md", heading)
-	check(t, err)
+	expect.NoError(t, err)
 	if len(found) != count {
 		t.Fatalf("install.md has %d blocks under %q, and the test types %d", len(found), heading, count)
 	}
 	return found
-}
-
-// check ends the test unless err is nil.
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

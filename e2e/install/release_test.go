@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The versions that the tests install. The older one is a checkout after a pre-release, whose packages have other names. The newer
@@ -47,7 +49,7 @@ func publish() error {
 func (h *host) choose(form, version string) {
 	h.t.Helper()
 	page, err := os.ReadFile(filepath.Join(tree, "docs/install.md"))
-	check(h.t, err)
+	expect.NoError(h.t, err)
 	row := regexp.MustCompile(`(?m)^\| ` + form + " \\| `(.*)` \\| `(.*)` \\|$").FindStringSubmatch(string(page))
 	if row == nil {
 		h.t.Fatalf("install.md names no file for %s", form)
@@ -67,7 +69,7 @@ func (h *host) copyBuilt(form string) {
 func releaseLines(t *testing.T) []string {
 	t.Helper()
 	typed, err := blocks("releases.md", "Check a published release")
-	check(t, err)
+	expect.NoError(t, err)
 	return typed
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
@@ -18,12 +19,12 @@ import (
 func TestStandbyUnit(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(tree + "/docs/second-site.md")
-	check(t, err)
+	expect.NoError(t, err)
 	block := func(language string) string {
 		return string(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(page)[1])
 	}
 	key, err := age.GenerateX25519Identity()
-	check(t, err)
+	expect.NoError(t, err)
 	h := boot(t)
 	h.etcd("--data-dir=/var/lib/first-site")
 	h.download("deb", newer)

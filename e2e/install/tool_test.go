@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
@@ -16,7 +17,7 @@ import (
 // does not run beside the others.
 func TestGoInstall(t *testing.T) {
 	settings, err := output("go", "env", "GOROOT", "GOMODCACHE", "GOCACHE", "GOFLAGS")
-	check(t, err)
+	expect.NoError(t, err)
 	env := strings.Split(settings+"\n", "\n")
 	h := boot(t, "goroot="+env[0], "modules="+env[1], "cache="+env[2], "checkout="+work+"/"+newer)
 	h.env = append(h.env, "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/run/test/goroot/bin", "GOMODCACHE=/run/test/modules", "GOCACHE=/run/test/cache",
@@ -47,7 +48,7 @@ done`)
 func TestImage(t *testing.T) {
 	t.Parallel()
 	docker, err := os.ReadFile("testdata/docker.sh")
-	check(t, err)
+	expect.NoError(t, err)
 	h := boot(t)
 	h.kubeadm()
 	h.download("archive", newer)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
@@ -41,7 +42,7 @@ func (r *rewiring) byAgents() {
 	cp1.eventually("etcdha member list | grep " + w4.address)
 	asUnit(w4, "existing", append(wanted, r.members[0])...)
 	replaced := replace.wait()
-	check(r.t, replaced.err())
+	expect.NoError(r.t, replaced.err())
 	example.Check(r.t, replaced.stderr)
 	cp1.lists(memberNames, "w2", "w3", "w4")
 	cp1.serves(wanted...)
@@ -66,7 +67,7 @@ func (r *rewiring) byAgents() {
 func (r *rewiring) addService() {
 	const readiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"
 	unit, err := os.ReadFile("../testdata/released/etcdha.service")
-	check(r.t, err)
+	expect.NoError(r.t, err)
 	r.cp2.write("/etc/systemd/system/etcdha.service", string(unit))
 	r.cp2.must(systemd.AddUser + "systemctl start etcdha; systemctl stop etcdha")
 	r.cp2.must(installAgent + "systemd --copies /var/lib/etcdha/apiserver >/etc/systemd/system/etcdha-follow.service")

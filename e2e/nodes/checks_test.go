@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // store is a directory that every node has, as with a mounted file system.
@@ -46,7 +48,7 @@ func (c *cluster) cutPower(off []*node, lost ...*node) {
 		n.powerOff()
 	}
 	for _, n := range lost {
-		check(c.t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
+		expect.NoError(c.t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
 	}
 	for _, n := range off {
 		n.powerOn()
@@ -58,9 +60,9 @@ func (n *node) cutPowerInACommit() {
 	n.t.Helper()
 	n.powerOff()
 	db, err := os.OpenFile(n.disk("/var/lib/etcd/member/snap/db"), os.O_WRONLY, 0)
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	_, err = db.Write(make([]byte, 2*os.Getpagesize()))
-	check(n.t, errors.Join(err, db.Close()))
+	expect.NoError(n.t, errors.Join(err, db.Close()))
 	n.powerOn()
 	n.etcdHasEnded("invalid database")
 }

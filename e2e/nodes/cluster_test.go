@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The limits are for six stories at once on two cores.
@@ -35,14 +36,14 @@ type cluster struct {
 func newLab(t *testing.T) *cluster {
 	t.Helper()
 	l, err := lab.Start(t.Context(), bin, versionOf(t))
-	check(t, err)
+	expect.NoError(t, err)
 	c := &cluster{t: t, lab: l, began: time.Now()}
 	c.logf("the lab has Kubernetes %s, and cgroups in the %s layout", l.Version(), l.Cgroups())
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.diagnose()
 		}
-		check(t, l.Close())
+		expect.NoError(t, l.Close())
 	})
 	return c
 }
@@ -79,7 +80,7 @@ func (c *cluster) node(name string) *node {
 		}
 	}
 	host, err := c.lab.Node(name)
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	n := &node{t: c.t, cluster: c, host: host, name: name, address: host.Address}
 	c.nodes = append(c.nodes, n)
 	return n
@@ -110,7 +111,7 @@ func (c *cluster) runKubeadm(n *node, command string, run func(context.Context) 
 	ctx, cancel := context.WithTimeout(c.t.Context(), commandLimit)
 	defer cancel()
 	defer c.timed(n.name + ": kubeadm " + command)()
-	check(c.t, run(ctx))
+	expect.NoError(c.t, run(ctx))
 }
 
 // dial connects to an IP address and a port in the lab.

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // lockFile exists on a host where recover has logged in.
@@ -122,11 +124,11 @@ func (d *disaster) checkDeclared(lost acknowledged) {
 	}
 	declared := all[len(all)-1]
 	revision, err := strconv.ParseInt(declared[1], 10, 64)
-	check(d.t, err)
+	expect.NoError(d.t, err)
 	var after time.Time
 	if declared[2] != "time unknown" {
 		after, err = time.Parse("which has all writes up to 2006-01-02 15:04:05 MST", declared[2])
-		check(d.t, err)
+		expect.NoError(d.t, err)
 	}
 	if lost.revision <= revision || lost.at.Before(after) {
 		d.t.Fatalf("%+v is lost: %s", lost, declared[0])

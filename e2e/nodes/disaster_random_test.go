@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var (
@@ -91,7 +93,7 @@ var hostNames = []string{"w1", "w2", "w3", "w4", "w5"}
 
 // beforeDisaster returns a cluster that has taken writes, and has a backup.
 func beforeDisaster(s *site, random *rand.Rand, names []string) *disaster {
-	check(s.t, os.RemoveAll(filepath.Join(s.lab.Share(), "store")))
+	expect.NoError(s.t, os.RemoveAll(filepath.Join(s.lab.Share(), "store")))
 	d := &disaster{installation: s.install(s.ca, names...), random: random, fates: make(map[*node]fate), untouched: make(map[*node]string)}
 	s.t.Cleanup(d.end)
 	if random.IntN(4) > 0 {

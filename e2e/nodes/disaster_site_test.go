@@ -27,6 +27,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -71,10 +72,10 @@ func (n *node) issue(ca *pkitest.CA, name, address string, usages ...x509.ExtKey
 		}
 	})
 	dir := n.disk(pkiDir)
-	check(n.t, os.MkdirAll(dir, 0o700))
+	expect.NoError(n.t, os.MkdirAll(dir, 0o700))
 	for to, from := range map[string]string{"ca.crt": ca.File, name + ".crt": cert, name + ".key": key} {
 		data, err := os.ReadFile(from)
-		check(n.t, errors.Join(err, os.WriteFile(filepath.Join(dir, to), data, 0o600)))
+		expect.NoError(n.t, errors.Join(err, os.WriteFile(filepath.Join(dir, to), data, 0o600)))
 	}
 }
 
@@ -138,7 +139,7 @@ func (in *installation) request(n *node, fn func(context.Context, pb.KVClient) e
 	security := &tls.Config{RootCAs: in.ca.Pool, Certificates: []tls.Certificate{in.ca.Pair(in.t, "client")}}
 	conn, err := grpc.NewClient("passthrough:///"+n.address+":2379", grpc.WithTransportCredentials(credentials.NewTLS(security)),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return in.dial(ctx, "tcp", address) }))
-	check(in.t, err)
+	expect.NoError(in.t, err)
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(in.t.Context()), 3*time.Second)
 	defer cancel()
@@ -169,9 +170,9 @@ func (in *installation) put(key string, value []byte) (revision int64) {
 
 func (in *installation) putObject(key, version, kind string, object interface{ Marshal() ([]byte, error) }) {
 	raw, err := object.Marshal()
-	check(in.t, err)
+	expect.NoError(in.t, err)
 	value, err := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind}, Raw: raw}).Marshal()
-	check(in.t, err)
+	expect.NoError(in.t, err)
 	in.put(key, append([]byte("k8s\x00"), value...))
 }
 

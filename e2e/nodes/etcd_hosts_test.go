@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const (
@@ -58,7 +59,7 @@ func (n *node) kubeadmPhases(etcdArgs string, phases ...string) {
 	const timeouts = `{name: heartbeat-interval, value: "300"}, {name: election-timeout, value: "3000"}, `
 	kubeadm := lab.Kubeadm{NoEndpoint: true, Cluster: "etcd: {local: {extraArgs: [" + timeouts + etcdArgs + "]}}"}
 	config, err := kubeadm.ClusterConfiguration(n.cluster.lab)
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	n.write("phases.yaml", config)
 	n.must("for phase in '" + strings.Join(phases, "' '") + "'; do kubeadm init phase $phase --config=phases.yaml; done")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
@@ -148,7 +149,7 @@ func (n *node) usesServers(topology, list string) {
 		Servers                    []string
 	}
 	var shown file
-	check(n.t, json.Unmarshal([]byte(n.must("etcdha apiserver show -w json")), &shown))
+	expect.NoError(n.t, json.Unmarshal([]byte(n.must("etcdha apiserver show -w json")), &shown))
 	if diff := cmp.Diff(file{apiserverFile, "static-pod", "--etcd-servers", topology, strings.Split(list, ",")}, shown); diff != "" {
 		n.t.Errorf("apiserver show on %s (-want +got):\n%s", n.name, diff)
 	}

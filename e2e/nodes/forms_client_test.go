@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
@@ -42,7 +43,7 @@ func (f *form) stopClient() (acknowledged []int) {
 
 func (f *form) number(text string) int {
 	n, err := strconv.Atoi(strings.TrimSpace(text))
-	check(f.t, err)
+	expect.NoError(f.t, err)
 	return n
 }
 

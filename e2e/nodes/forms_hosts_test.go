@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A form is a way in which a public guide sets up a cluster; see testdata/forms. An archive has the files of the first members, those of
@@ -49,7 +51,7 @@ func newForm(t *testing.T, name string) *form {
 
 func readForm(t *testing.T, name string) *form {
 	archive, err := txtar.ParseFile(filepath.Join("testdata/forms", name+".txtar"))
-	check(t, err)
+	expect.NoError(t, err)
 
 	f := newForm(t, name)
 	for _, file := range archive.Files {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A listing has the files and directories of a host, by path.
@@ -55,13 +57,13 @@ func (n *node) listFiles() listing {
 
 	const find = `find / -ignore_readdir_race -printf '%p\t%m\t%U:%G\t' \( -type d -printf '\n' -o -printf '%s %T@\n' \) -type d `
 	out, err := n.host.Output(n.t.Context(), find+`\( -path '`+strings.Join(skipped, "' -o -path '")+`' \) -prune`)
-	check(n.t, err)
+	expect.NoError(n.t, err)
 
 	all := make(listing)
 	for line := range strings.Lines(out) {
 		fields := append(strings.Split(strings.TrimSpace(line), "\t"), "")
 		mode, err := strconv.ParseUint(fields[1], 8, 32)
-		check(n.t, err)
+		expect.NoError(n.t, err)
 		all[fields[0]] = listed{Mode: fs.FileMode(mode), Owners: fields[2], Version: fields[3]}
 	}
 	return all

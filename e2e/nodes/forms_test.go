@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var lossSeed = flag.Uint64("loss-seed", 1, "the seed that decides when each form loses its data")
@@ -229,7 +231,7 @@ func (n *node) effectiveSettings() (settings map[string]any) {
 	n.t.Helper()
 	own := regexp.MustCompile(fmt.Sprintf(`\b(%s|%s|%s)\b|\.%[4]s:|::%[4]s\]`, n.name, n.memberName(), n.address, lastNumber(n)))
 	record := own.ReplaceAllString(n.must("start-record"), "HOST")
-	check(n.t, json.Unmarshal([]byte(record), &settings))
+	expect.NoError(n.t, json.Unmarshal([]byte(record), &settings))
 
 	const ofFirstStart = "initial-cluster initial-cluster-state initial-cluster-token member-initialized discovery-srv"
 	for _, key := range strings.Fields("ts max-cpu-set " + ofFirstStart) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -100,7 +101,7 @@ func (c *cluster) rewiresWithoutEtcd(n, other, another *node) {
 	oldMember, stacked := member(), n.read(apiserverFile)
 	n.must("etcdha host stop etcd")
 	n.powerOff()
-	check(t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
+	expect.NoError(t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
 	n.powerOn()
 	c.until("kubelet has started the apiserver from the old manifest", func() error { return n.run("pgrep -x kube-apiserver").err() })
 

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The image of etcdha. Its registry does not exist, so kubelet can only run what loadImage has given it.
@@ -24,7 +26,7 @@ var builtImage struct {
 // loadImage gives the node the image of deploy/Dockerfile.
 func (n *node) loadImage() {
 	n.t.Helper()
-	check(n.t, os.WriteFile(n.disk("/var/tmp/image.tar"), n.buildImage(), 0o600))
+	expect.NoError(n.t, os.WriteFile(n.disk("/var/tmp/image.tar"), n.buildImage(), 0o600))
 	n.must("ctr -n k8s.io images import /var/tmp/image.tar; rm /var/tmp/image.tar")
 }
 
@@ -36,12 +38,12 @@ func (n *node) buildImage() []byte {
 		const dir = "/var/tmp/context"
 		for _, name := range []string{"deploy/Dockerfile", "LICENSE", "e2e/nodes/testdata/image.sh"} {
 			text, err := os.ReadFile(filepath.Join(tree, name))
-			check(n.t, err)
+			expect.NoError(n.t, err)
 			n.write(filepath.Join(dir, filepath.Base(name)), string(text))
 		}
 		n.must("cd " + dir + "; bash image.sh " + image)
 		archive, err := os.ReadFile(n.disk(dir + "/image.tar"))
-		check(n.t, err)
+		expect.NoError(n.t, err)
 		builtImage.archive = archive
 	}
 	return builtImage.archive

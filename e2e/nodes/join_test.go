@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const memberJoin = "etcdha member join --wait=3m"
@@ -107,6 +109,6 @@ func atOnce(line string, nodes ...*node) {
 	}
 	for i, c := range started {
 		nodes[i].t.Helper()
-		check(nodes[i].t, c.wait().err())
+		expect.NoError(nodes[i].t, c.wait().err())
 	}
 }

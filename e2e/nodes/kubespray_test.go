@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
@@ -147,9 +148,9 @@ func TestEtcd34(t *testing.T) {
 	hosts := newLab(t).bootWithoutKubeadm(3)
 	first := hosts[0]
 	program, err := os.ReadFile(need.Built(t, "etcd34/etcd"))
-	check(t, err)
+	expect.NoError(t, err)
 	for _, n := range hosts {
-		check(t, os.WriteFile(n.disk("/root/etcd"), program, 0o700))
+		expect.NoError(t, os.WriteFile(n.disk("/root/etcd"), program, 0o700))
 	}
 	asKubespray(hosts, "kube-store", "/root/etcd", 2379, 2380)
 	protectWithoutFlags(first, "kubespray")

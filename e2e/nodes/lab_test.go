@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // machineSettings returns the settings of the machine that kubelet, kube-proxy, containerd or systemd would change on a host.
@@ -66,7 +68,7 @@ func TestLab(t *testing.T) {
 		t.Error("a command has outlived the power")
 	}
 	_, err := os.Stat(w1.disk("/var/kept"))
-	check(t, err)
+	expect.NoError(t, err)
 	w1.powerOn()
 	if got := cp1.must("ssh w1 cat /etc/kept /var/kept"); got != "on the root\non the disk\n" {
 		t.Errorf("after a power cut, the files have %q", got)

@@ -5,6 +5,8 @@ package nodes
 import (
 	"os"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A node that joined by one line loses its disk, and bootstraps a cluster only without its guard. Later, its member is removed without
@@ -17,7 +19,7 @@ func TestANodeWithoutAMember(t *testing.T) {
 	c.consistsOf(cp1, cp2, cp3)
 
 	cp3.powerOff()
-	check(t, os.RemoveAll(cp3.disk("/var/lib/etcd/member")))
+	expect.NoError(t, os.RemoveAll(cp3.disk("/var/lib/etcd/member")))
 	cp3.powerOn()
 	cp3.etcdHasEnded(noCluster)
 

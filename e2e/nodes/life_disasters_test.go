@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -151,7 +152,7 @@ func (l *life) recover(block string) string {
 	if consent := regexp.MustCompile(`( --(gone|lose-after) \S+)+`).FindString(r.stderr); r.code == 11 && consent != "" {
 		r = at.run(line + consent)
 	}
-	check(l.t, r.err())
+	expect.NoError(l.t, r.err())
 	l.logf("%s%s", r.stdout, r.stderr)
 	exports := regexp.MustCompile(`(?m)^export .*\n`).FindString(block)
 	for _, next := range regexp.MustCompile(`(?m)^next +(.*)`).FindAllStringSubmatch(r.stdout, -1) {
@@ -169,7 +170,7 @@ func (l *life) acceptLoss(printed string, disaster time.Time) {
 		return
 	}
 	revision, err := strconv.ParseInt(declared[1], 10, 64)
-	check(l.t, err)
+	expect.NoError(l.t, err)
 	if lost := l.giveUp(revision); len(lost) > 0 && disaster.Sub(lost[0].at) > longestLoss {
 		l.t.Fatalf("the writes of %v are lost", disaster.Sub(lost[0].at))
 	}

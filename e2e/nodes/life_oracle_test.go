@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -36,7 +37,7 @@ func (l *life) isProtected() {
 	at.lists("kubectl get --request-timeout=10s nodes -o name | cut -d / -f 2", namesOf(l.members)...)
 	at.lists(markedNodes, namesOf(l.members)...)
 	for _, n := range l.members {
-		check(l.t, l.hasPromised(n.eventually("kubectl --server=https://"+n.address+":6443 --request-timeout=30s get configmaps")))
+		expect.NoError(l.t, l.hasPromised(n.eventually("kubectl --server=https://"+n.address+":6443 --request-timeout=30s get configmaps")))
 	}
 	l.until("one daemon works, all say safe, and no alert is open", func() error {
 		open := l.openAlerts()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // partition cuts a node off from the others. It still reaches the store, the load balancer, or both.
@@ -30,13 +31,13 @@ func (l *life) partition() {
 // revertVMs takes the disks of all members back by about a minute.
 func (l *life) revertVMs() {
 	l.whileOff(func(n *node) {
-		check(l.t, os.CopyFS(n.disk("/var/lib/image"), os.DirFS(n.disk("/var/lib/etcd/member"))))
+		expect.NoError(l.t, os.CopyFS(n.disk("/var/lib/image"), os.DirFS(n.disk("/var/lib/etcd/member"))))
 	})
 	l.awaitCapture()
 	last, disaster, before := l.awaitCapture(), time.Now(), 0
 	l.whileOff(func(n *node) {
-		check(l.t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
-		check(l.t, os.Rename(n.disk("/var/lib/image"), n.disk("/var/lib/etcd/member")))
+		expect.NoError(l.t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
+		expect.NoError(l.t, os.Rename(n.disk("/var/lib/image"), n.disk("/var/lib/etcd/member")))
 		l.collectWrites()
 		before = len(l.promised)
 	})

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
@@ -79,7 +80,7 @@ func (n *node) buildPackage() {
 		"preinstall.sh": "DEBIAN/preinst", "postinstall.sh": "DEBIAN/postinst",
 	} {
 		content, err := os.ReadFile(filepath.Join(tree, "deploy/systemd", from))
-		check(n.t, err)
+		expect.NoError(n.t, err)
 		n.write("deb/"+to, string(content))
 	}
 	n.write("deb/DEBIAN/control", "Package: etcdha\nVersion: 0\nArchitecture: all\nMaintainer: etcdha\nDescription: etcdha\n")

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Somebody deletes every object of a locked bucket, and the data of etcd.
@@ -14,8 +16,8 @@ func TestRecoverFromHiddenBackups(t *testing.T) {
 	c := newLab(t)
 	n := c.boot("w1")
 	program, err := os.ReadFile(filepath.Join(bin, "versitygw"))
-	check(t, err)
-	check(t, os.WriteFile(n.disk("/root/versitygw"), program, 0o700))
+	expect.NoError(t, err)
+	expect.NoError(t, os.WriteFile(n.disk("/root/versitygw"), program, 0o700))
 	n.must("mkdir objects versions")
 	n.start("ROOT_ACCESS_KEY=test ROOT_SECRET_KEY=testtest ./versitygw --port 127.0.0.1:7070 --versioning-dir /root/versions /root/objects")
 	const bucket = "curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u test:testtest -H x-amz-content-sha256:UNSIGNED-PAYLOAD http://127.0.0.1:7070/locked"

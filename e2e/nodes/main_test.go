@@ -42,11 +42,3 @@ func checkMachine(t need.T) {
 	}
 	need.Installed(t, target, "buildah", "busybox", "containerd", "haproxy", "ip", "iptables", "runc", "sshd", "systemctl")
 }
-
-// check ends the test unless err is nil.
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

@@ -5,6 +5,7 @@ package nodes
 import (
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
@@ -18,6 +19,6 @@ func blocks(t *testing.T, page, heading string) []string {
 func blocksIn(t *testing.T, page, heading, language string) []string {
 	t.Helper()
 	found, err := manual.Blocks("docs/"+page, heading, language)
-	check(t, err)
+	expect.NoError(t, err)
 	return found
 }

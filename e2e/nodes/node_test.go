@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A node is a host of a lab. Its methods end the test if they fail, except for run, start and wait.
@@ -97,27 +98,27 @@ func (n *node) read(path string) string {
 // write writes a file, and makes its directory.
 func (n *node) write(path, text string) {
 	n.t.Helper()
-	check(n.t, n.host.WriteFile(n.t.Context(), path, text))
+	expect.NoError(n.t, n.host.WriteFile(n.t.Context(), path, text))
 }
 
 // powerOn waits until systemd and containerd run, but not for kubelet or any pod.
 func (n *node) powerOn() {
 	n.t.Helper()
 	defer n.cluster.timed(n.name + ": power on")()
-	check(n.t, n.host.PowerOn(n.t.Context()))
+	expect.NoError(n.t, n.host.PowerOn(n.t.Context()))
 }
 
 func (n *node) powerOff() {
 	n.t.Helper()
 	defer n.cluster.timed(n.name + ": power off")()
-	check(n.t, n.host.PowerOff())
+	expect.NoError(n.t, n.host.PowerOff())
 }
 
 // destroy powers the node off, and removes all its files.
 func (n *node) destroy() {
 	n.t.Helper()
 	defer n.cluster.timed(n.name + ": destroy")()
-	check(n.t, n.host.Destroy())
+	expect.NoError(n.t, n.host.Destroy())
 	n.usesSudo = false
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
@@ -66,7 +67,7 @@ etcdha snapshot save --store=` + store)
 	cp1.must("rm /etc/kubernetes/manifests/etcd.yaml.bak")
 	twice := cp1.start("etcdha host stop etcd apiserver")
 	cp1.must("etcdha host stop etcd apiserver; flock -n /var/lib/etcd/member/snap/db true")
-	check(t, twice.wait().err())
+	expect.NoError(t, twice.wait().err())
 	c.cutPower(all)
 	c.until("kubelet has read its manifests", func() error { return cp1.run("journalctl -b -u kubelet | grep -q 'main sync loop'").err() })
 	cp1.must("flock -n /var/lib/etcd/member/snap/db true; ! ls /etc/kubernetes/manifests/*.yaml")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // cronJobStore has the flags with which the node reads the store of testdata/cronjobs.yaml.
@@ -27,7 +28,7 @@ openssl pkey -in secrets/signing/sign.pem -pubout -out secrets/signing/verify.pe
 	o.types(o.types("etcdha cronjob manifest --config etcdha.yaml --image IMAGE 2>&1 >/dev/null"))
 
 	o.sees(o.manual("Run a configuration file as CronJobs")[0], "etcdha-production-rehearse")
-	for _, job := range []string{"snapshot", "verify-sample", "verify", "rehearse", "prune"} {
+	for _, job := range []string{"snapshot", "verify-sample", "verify", "rehearse", "prune", "defrag"} {
 		o.runsJob("production-"+job, job)
 		if records := o.records(job); len(records) != 1 || !records[0].Passed {
 			o.t.Fatalf("the job %s has left %+v", job, records)
@@ -58,12 +59,12 @@ func (o operator) runsJob(cronJob, name string) {
 func (o operator) records(job string) []status.Record {
 	o.t.Helper()
 	names, err := filepath.Glob(o.disk("/var/backups/etcd/production/jobs/" + job + "/*.json"))
-	check(o.t, err)
+	expect.NoError(o.t, err)
 	records := make([]status.Record, len(names))
 	for i, name := range names {
 		text, err := os.ReadFile(name)
-		check(o.t, err)
-		check(o.t, json.Unmarshal(text, &records[i]))
+		expect.NoError(o.t, err)
+		expect.NoError(o.t, json.Unmarshal(text, &records[i]))
 	}
 	return records
 }
@@ -96,7 +97,7 @@ func (o operator) auditsInAPod() {
 		var onHost struct {
 			Results []struct{ ID, Verdict string }
 		}
-		check(o.t, json.Unmarshal([]byte(o.types("etcdha audit -w json"+cronJobStore)), &onHost))
+		expect.NoError(o.t, json.Unmarshal([]byte(o.types("etcdha audit -w json"+cronJobStore)), &onHost))
 		verdicts := map[string]string{}
 		for _, r := range onHost.Results {
 			verdicts[r.ID] = r.Verdict

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const (
@@ -19,8 +21,8 @@ const (
 func (n *node) serveS3() {
 	n.t.Helper()
 	program, err := os.ReadFile(filepath.Join(bin, "versitygw"))
-	check(n.t, err)
-	check(n.t, os.WriteFile(n.disk("/root/versitygw"), program, 0o755))
+	expect.NoError(n.t, err)
+	expect.NoError(n.t, os.WriteFile(n.disk("/root/versitygw"), program, 0o755))
 	n.must(fmt.Sprintf(`mkdir -p /var/lib/s3/backups
 systemd-run --unit s3 -E ROOT_ACCESS_KEY=%s -E ROOT_SECRET_KEY=%[1]s /root/versitygw -port :9000 /var/lib/s3`, s3Key))
 }
@@ -92,7 +94,7 @@ cp /etc/kubernetes/pki/etcd/healthcheck-client.key secrets/production-etcd/tls.k
 // copiesCharts gives the operator deploy/helm of the checkout.
 func (o operator) copiesCharts() {
 	o.t.Helper()
-	check(o.t, os.CopyFS(o.disk("/root/"+o.dir+"/deploy/helm"), os.DirFS(filepath.Join(tree, "deploy/helm"))))
+	expect.NoError(o.t, os.CopyFS(o.disk("/root/"+o.dir+"/deploy/helm"), os.DirFS(filepath.Join(tree, "deploy/helm"))))
 }
 
 // installsChart goes from nothing to a rehearsed backup: helm install with every value, and the commands of its notes.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
@@ -19,7 +20,7 @@ func (c *cluster) offersStores(cp1, w1 *node) {
 	cp1.must("mkdir -p -m 0700 /var/lib/claim/lost+found")
 	for _, name := range []string{"claim.yaml", "service.yaml"} {
 		text, err := os.ReadFile(filepath.Join("testdata", name))
-		check(c.t, err)
+		expect.NoError(c.t, err)
 		cp1.write(name, string(text))
 	}
 	cp1.must("kubectl apply -f claim.yaml -f service.yaml")

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // TestPods runs the lines of kubernetes.md. Each way to run etcdha in Kubernetes takes a backup under a real kubelet, in the image
@@ -82,7 +84,7 @@ func (o operator) manual(heading string) []string {
 func (o operator) configures(name string) {
 	o.t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name))
-	check(o.t, err)
+	expect.NoError(o.t, err)
 	o.write(o.dir+"/etcdha.yaml", string(text))
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -84,7 +85,7 @@ func (r *recovery) fromTheLog() {
 	away := r.members[2-restored/2] // the last one to join
 	away.powerOff()
 	done := recovering.wait()
-	check(r.t, done.err())
+	expect.NoError(r.t, done.err())
 	for _, want := range []string{"No host has the cluster's data", "with its changes up to .*revision " + last + `\b`,
 		"When " + away.name + " is back:"} {
 		find(r.t, want, done.stdout)
@@ -102,7 +103,7 @@ func (r *recovery) whileKilled() {
 	for seconds := 12; ; seconds += seconds / 2 {
 		ended := r.cp1.run(fmt.Sprintf("timeout --foreground --signal=KILL %d %s; exit", seconds, line))
 		if ended.code != killed {
-			check(r.t, ended.err())
+			expect.NoError(r.t, ended.err())
 			break
 		}
 	}

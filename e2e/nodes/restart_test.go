@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const restartAll = "etcdha member restart --ssh"
@@ -42,8 +43,8 @@ func (c *cluster) keepsQuorum(members ...*node) (stop func()) {
 func (n *node) putEtcd(version, path string) {
 	n.t.Helper()
 	program, err := os.ReadFile(filepath.Join(tree, "bin", version, "etcd"))
-	check(n.t, err)
-	check(n.t, os.WriteFile(n.disk("/var/tmp/etcd"), program, 0o600))
+	expect.NoError(n.t, err)
+	expect.NoError(n.t, os.WriteFile(n.disk("/var/tmp/etcd"), program, 0o600))
 	n.must("install -D /var/tmp/etcd " + path + "; rm /var/tmp/etcd")
 }
 
@@ -190,8 +191,8 @@ func TestUpgradeByImage(t *testing.T) {
 	ca.kubeadmPhases("", "certs etcd-ca")
 	n := c.bootEtcdHost("w1", ca)
 	const old, next = "example.invalid/etcd:v3.6.0", "example.invalid/etcd:v3.7.0"
-	check(t, n.host.ImportImage(t.Context(), old, filepath.Join(tree, "bin/etcd36/etcd")))
-	check(t, n.host.ImportImage(t.Context(), next, filepath.Join(tree, "bin/etcd37/etcd")))
+	expect.NoError(t, n.host.ImportImage(t.Context(), old, filepath.Join(tree, "bin/etcd36/etcd")))
+	expect.NoError(t, n.host.ImportImage(t.Context(), next, filepath.Join(tree, "bin/etcd37/etcd")))
 	n.kubeadmPhases("", "etcd local")
 	n.must("sed -i 's,image: .*,image: " + old + ",' " + etcdFile)
 	n.runKubeletAlone()

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The runbook of a control plane with an external etcd in static pods is typed after each disaster in it. kubelet runs one apiserver, and systemd
@@ -67,15 +69,15 @@ kubeadm init phase certs apiserver --config=kubeadm-init.yaml; systemctl enable 
 func (n *node) corrupt() {
 	n.must("etcdha host stop etcd")
 	db, err := bolt.Open(n.disk("/var/lib/etcd/member/snap/db"), 0o600, nil)
-	check(n.t, err)
-	check(n.t, db.Update(func(tx *bolt.Tx) error {
+	expect.NoError(n.t, err)
+	expect.NoError(n.t, db.Update(func(tx *bolt.Tx) error {
 		records := tx.Bucket([]byte("key"))
 		key, value := records.Cursor().Last()
 		changed := slices.Clone(value)
 		changed[len(changed)/2] ^= 1
 		return records.Put(slices.Clone(key), changed)
 	}))
-	check(n.t, db.Close())
+	expect.NoError(n.t, db.Close())
 	n.must("mv /etc/kubernetes/etcd.yaml " + etcdFile) // kubeadm's etcd compares its data with the others when it starts, and ends
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 	"github.com/etcdha/etcdha/restore/runbook"
 )
@@ -86,7 +87,7 @@ func (b *book) typeStep(step bookStep, lost []*node) string {
 		}
 	}
 	for _, c := range typed {
-		check(b.members[0].t, c.wait().err())
+		expect.NoError(b.members[0].t, c.wait().err())
 	}
 	if len(typed) == 0 {
 		return ""

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/replay"
 )
 
@@ -27,8 +28,8 @@ const (
 func startSiteStore(n *node) string {
 	n.t.Helper()
 	server, err := os.ReadFile(filepath.Join(bin, "versitygw"))
-	check(n.t, err)
-	check(n.t, os.WriteFile(n.disk("/root/versitygw"), server, 0o700))
+	expect.NoError(n.t, err)
+	expect.NoError(n.t, os.WriteFile(n.disk("/root/versitygw"), server, 0o700))
 	n.write("iam/users.json", fmt.Sprintf(`{"accessAccounts": {%q: {"access": %[1]q, "secret": %q, "role": "user"}}}`, siteReader, siteReaderSecret))
 	n.runStore(siteWriterSecret)
 	endpoint := "http://" + n.address + ":7070"
@@ -42,7 +43,7 @@ func startSiteStore(n *node) string {
 	})
 	_, err = client.PutBucketPolicy(n.t.Context(), &s3.PutBucketPolicyInput{Bucket: aws.String("backups"), Policy: aws.String(`{"Statement": [{"Effect": "Allow",
 		"Principal": {"AWS": ["` + siteReader + `"]}, "Action": ["s3:ListBucket", "s3:GetObject"], "Resource": ["arn:aws:s3:::backups", "arn:aws:s3:::backups/*"]}]}`)})
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	return "s3://backups/etcd?endpoint=" + endpoint + "&path-style=true&region=us-east-1"
 }
 
@@ -105,7 +106,7 @@ type standbyHost struct{ *node }
 func (s *sites) follow(name string) standbyHost {
 	s.t.Helper()
 	page, err := os.ReadFile(filepath.Join(tree, "docs/second-site.md"))
-	check(s.t, err)
+	expect.NoError(s.t, err)
 	n := s.boot(name)
 	file := func(language string) string {
 		_, rest, _ := strings.Cut(string(page), "```"+language+"\n")

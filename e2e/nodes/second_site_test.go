@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
@@ -100,7 +101,7 @@ const restoredRevision = `changes +\d+ revisions? up to (\d+)`
 func numberIn(t *testing.T, pattern, text string) int64 {
 	t.Helper()
 	number, err := strconv.ParseInt(find(t, pattern, text), 10, 64)
-	check(t, err)
+	expect.NoError(t, err)
 	return number
 }
 
@@ -155,11 +156,11 @@ type rememberedWrite struct {
 func writeAndRemember(n *node) (stop func() []rememberedWrite) {
 	n.t.Helper()
 	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(n.read("/etc/kubernetes/admin.conf")))
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	config.Dial = n.cluster.dial
 	config.Proxy = http.ProxyURL(nil) // not that of the machine
 	client, err := rest.HTTPClientFor(config)
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	ctx, cancel := context.WithCancel(n.t.Context())
 	create := func() (w rememberedWrite, ok bool) {
 		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, config.Host+"/api/v1/namespaces/default/configmaps", strings.NewReader(`{"metadata":{"generateName":"written-"}}`))

@@ -2,7 +2,11 @@
 
 package nodes
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+)
 
 // writeLargeValues keeps the db small and the WAL growing. It notes each write that fails.
 const writeLargeValues = `while [ ! -e enough ]; do
@@ -47,7 +51,7 @@ chmod 600 /etc/systemd/system/etcd.service; systemctl enable --now etcd`)
 	n.must("ls /var/small/etcd/member/wal/*.wal >wal")
 	n.eventually("ls /var/small/etcd/member/wal/*.wal | grep -cvFf wal | grep -x '[2-9]'")
 	n.must("touch enough")
-	check(t, writer.wait().err())
+	expect.NoError(t, writer.wait().err())
 	n.must("test ! -e failures")
 
 	n.must("touch full; rm /var/small/images; mount -o remount,size=2g /var/small")

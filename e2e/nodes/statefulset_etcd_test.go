@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var etcdPods = []string{"etcd-0", "etcd-1", "etcd-2"}
@@ -26,8 +28,8 @@ const corefile = `.:1053 {
 func (n *node) serveClusterDNS() {
 	n.t.Helper()
 	program, err := os.ReadFile(filepath.Join(bin, "coredns"))
-	check(n.t, err)
-	check(n.t, os.WriteFile(n.disk("/root/coredns"), program, 0o755))
+	expect.NoError(n.t, err)
+	expect.NoError(n.t, os.WriteFile(n.disk("/root/coredns"), program, 0o755))
 
 	n.write("Corefile", corefile)
 	n.write("coredns.yaml", n.testdata("coredns.yaml"))
@@ -37,7 +39,7 @@ func (n *node) serveClusterDNS() {
 func (n *node) testdata(name string) string {
 	n.t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name))
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	return string(text)
 }
 
@@ -112,7 +114,7 @@ done`)
 		s.t.Helper()
 		s.must("touch stop-writing")
 		r := writer.wait()
-		check(s.t, r.err())
+		expect.NoError(s.t, r.err())
 		if strings.Contains(r.stdout, "failed\nfailed\n") {
 			s.t.Errorf("etcd has stopped serving:\n%s", r.stderr)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
@@ -53,7 +54,7 @@ func (s *statefulSet) pastes(block string) (string, error) {
 func (s *statefulSet) mustPaste(block string) string {
 	s.t.Helper()
 	printed, err := s.pastes(block)
-	check(s.t, err)
+	expect.NoError(s.t, err)
 	return printed
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // One, two and all of three nodes lose their power, with and without their disks. member join, recover and the runbook bring them back.
@@ -86,7 +88,7 @@ func (c *cluster) survivesDamage(all []*node, configMap string) {
 	all[0].must("etcdha snapshot save --store=" + store + "; kubectl --server=https://cp1:6443 create configmap " + configMap)
 	for _, n := range all {
 		n.powerOff()
-		check(c.t, os.Truncate(n.disk("/var/lib/etcd/member/snap/db"), 40<<10))
+		expect.NoError(c.t, os.Truncate(n.disk("/var/lib/etcd/member/snap/db"), 40<<10))
 	}
 	for _, n := range all {
 		n.powerOn()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const (
@@ -33,7 +34,7 @@ func TestUpgrade(t *testing.T) {
 	service := cp1.must("systemctl enable --now etcdha; " + process)
 	cp1.eventually("etcdha status")
 
-	check(t, cp1.host.Install(t.Context(), builtVersion(t, "1.34")))
+	expect.NoError(t, cp1.host.Install(t.Context(), builtVersion(t, "1.34")))
 	c.upgradeKubernetes(cp1)
 	// kubelet 1.34 computes other ids for the static pods, and replaces them a few seconds after its start.
 	cp1.must("pgrep -f '^(etcd|kube-apiserver) --advertise' >replaced; systemctl restart kubelet")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -87,7 +88,7 @@ func versionOf(t *testing.T) lab.Version {
 func builtVersion(t *testing.T, name string) lab.Version {
 	t.Helper()
 	v, err := lab.FindVersion(name)
-	check(t, err)
+	expect.NoError(t, err)
 	need.Built(t, v.Kubernetes+"/kubeadm")
 	need.Built(t, v.Etcd+"/etcd")
 	return v

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const (
@@ -85,9 +86,9 @@ func (n *node) adminTLS() *tls.Config {
 			}
 		}
 	}
-	check(n.t, yaml.Unmarshal([]byte(n.read("/etc/kubernetes/admin.conf")), &config))
+	expect.NoError(n.t, yaml.Unmarshal([]byte(n.read("/etc/kubernetes/admin.conf")), &config))
 	cert, err := tls.X509KeyPair(config.Users[0].User.Cert, config.Users[0].User.Key)
-	check(n.t, err)
+	expect.NoError(n.t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(n.read("/etc/kubernetes/pki/ca.crt")))
 	return &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: roots}

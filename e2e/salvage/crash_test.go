@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -115,7 +116,7 @@ func (c *crash) start(t *testing.T) {
 
 func (c *crash) kill() {
 	for _, member := range c.running {
-		check(c.t, member.Process.Kill())
+		expect.NoError(c.t, member.Process.Kill())
 	}
 	for _, member := range c.running {
 		_ = member.Wait()
@@ -152,7 +153,7 @@ func (c *crash) backUp() {
 	file := filepath.Join(c.t.TempDir(), "snapshot.db")
 	e2etest.MustEtcdha(c.t, "snapshot", "save", file, "--store="+c.store, "--endpoints="+c.endpoints[0])
 	data, err := os.ReadFile(file)
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	c.backups = append(c.backups, data)
 }
 
@@ -190,7 +191,7 @@ func readUsed(t *testing.T, f io.ReadCloser) []byte {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		check(t, err)
+		expect.NoError(t, err)
 	}
 	return data.Bytes()
 }
@@ -199,8 +200,8 @@ func readUsed(t *testing.T, f io.ReadCloser) []byte {
 func (d disk) writeTo(t *testing.T, dir string) string {
 	for name, data := range d {
 		name = filepath.Join(dir, "member", name)
-		check(t, os.MkdirAll(filepath.Dir(name), 0o700))
-		check(t, os.WriteFile(name, data, 0o600))
+		expect.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		expect.NoError(t, os.WriteFile(name, data, 0o600))
 	}
 	return dir
 }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
@@ -30,11 +31,11 @@ func (c *crash) leavesOutADoubtfulValue(t *testing.T) {
 	prints(t, 0, "snapshot inspect "+dir, "omitting values that look damaged", key)
 
 	plan, err := salvage.OpenWith(t.Context(), salvage.Options{Dirs: []string{dir}})
-	check(t, err)
+	expect.NoError(t, err)
 	if plan.Members[0].Err() == nil {
 		t.Error("recover and member join would start etcd with the directory")
 	}
-	check(t, plan.Close())
+	expect.NoError(t, plan.Close())
 
 	_, stderr, _ := e2etest.Etcdha(t, "restore", "salvage", dir, "--out", file)
 	line := regexp.MustCompile(`restore salvage .* --accept-missing .*`).FindString(stderr)

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -102,7 +103,7 @@ func (l *load) await(revision int64) {
 	for l.revision() < revision {
 		select {
 		case seen := <-l.watch:
-			check(l.t, seen.Err())
+			expect.NoError(l.t, seen.Err())
 			for _, e := range seen.Events {
 				l.changes, l.current[string(e.Kv.Key)] = append(l.changes, e.Kv), e.Kv.ModRevision*min(e.Kv.Version, 1)
 			}
@@ -130,9 +131,9 @@ func (l *load) configMap() string {
 
 func (l *load) encode(version, kind string, object interface{ Marshal() ([]byte, error) }) string {
 	raw, err := object.Marshal()
-	check(l.t, err)
+	expect.NoError(l.t, err)
 	envelope, err := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind}, Raw: raw}).Marshal()
-	check(l.t, err)
+	expect.NoError(l.t, err)
 	return "k8s\x00" + string(envelope)
 }
 
@@ -152,11 +153,4 @@ func (l *load) stateAt(revision int64) map[string]*mvccpb.KeyValue {
 		}
 	}
 	return state
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

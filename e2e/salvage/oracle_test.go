@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -102,7 +103,7 @@ func (c *trial) run() (outcome string) {
 		o.Dirs = append(o.Dirs, d.writeTo(c.t, filepath.Join(dir, fmt.Sprint(i))))
 	}
 	if c.backup != nil {
-		check(c.t, os.WriteFile(filepath.Join(dir, "backup.db"), c.backup, 0o600))
+		expect.NoError(c.t, os.WriteFile(filepath.Join(dir, "backup.db"), c.backup, 0o600))
 		o.Snapshots = func(uint64) iter.Seq[salvage.Snapshot] {
 			return slices.Values([]salvage.Snapshot{{Name: "backup", Data: bytes.NewReader(c.backup), Size: int64(len(c.backup))}})
 		}
@@ -118,7 +119,7 @@ func (c *trial) run() (outcome string) {
 		c.t.Errorf("%s %v: %s: %v", dir, c.damages, outcome, err)
 		return "wrong"
 	}
-	check(c.t, os.RemoveAll(dir))
+	expect.NoError(c.t, os.RemoveAll(dir))
 	return outcome
 }
 
@@ -204,7 +205,7 @@ func (c *trial) differences(db *dbfile.File, revision int64, isExact bool) (wron
 // isLogged reports whether the undamaged WAL has the put of a record.
 func (c *trial) isLogged(r dbfile.Record) bool {
 	put, err := proto.Marshal(&pb.PutRequest{Key: r.Key, Value: r.Value, Lease: r.Lease})
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	return slices.ContainsFunc(c.disks, func(d disk) bool { return bytes.Contains(d[d.newest("wal")], put) })
 }
 
@@ -226,10 +227,10 @@ func (c *trial) checkUnnoticeable(plan *salvage.Plan, changed []int64) error {
 	}
 	i := sort.Search(len(c.changes), func(i int) bool { return c.changes[i].ModRevision >= changed[0] })
 	right, err := proto.Marshal(c.changes[min(i, len(c.changes)-1)])
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	inBackup := false
 	if db, err := dbfile.Open(bytes.NewReader(c.backup), int64(len(c.backup))); err == nil {
-		check(c.t, db.ForEach(c.t.Context(), dbfile.BucketKey, nil, func(_, value []byte) error {
+		expect.NoError(c.t, db.ForEach(c.t.Context(), dbfile.BucketKey, nil, func(_, value []byte) error {
 			inBackup = inBackup || bytes.Equal(value, right)
 			return nil
 		}))

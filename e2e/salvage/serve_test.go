@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -24,9 +25,9 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), wait.Patience)
 	defer cancel()
 	data, err := os.ReadFile(file)
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	dir := filepath.Join(filepath.Dir(file), "restored")
-	defer func() { check(c.t, os.RemoveAll(dir)) }()
+	defer func() { expect.NoError(c.t, os.RemoveAll(dir)) }()
 	const peer = "http://127.0.0.1:0"
 	o := restore.Options{Name: "m", DataDir: dir, InitialCluster: "m=" + peer, PeerURLs: []string{peer}, NoSync: true}
 	if _, err := restore.Restore(ctx, restore.FileInput(bytes.NewReader(data), int64(len(data))), o); err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -88,7 +89,7 @@ func (c *trial) stockTools() (ways []string) {
 	dir := c.t.ArtifactDir()
 	damaged, reverted := filepath.Join(dir, "damaged.db"), filepath.Join(dir, "reverted.db")
 	for _, d := range c.damaged {
-		check(c.t, errors.Join(os.WriteFile(damaged, d[dbFile], 0o600), os.RemoveAll(reverted)))
+		expect.NoError(c.t, errors.Join(os.WriteFile(damaged, d[dbFile], 0o600), os.RemoveAll(reverted)))
 		_, _, code := e2etest.Run(c.t, e2etest.Tool("bbolt"), "surgery", "revert-meta-page", damaged, "--output", reverted)
 		if data, _ := os.ReadFile(reverted); code == 0 && c.isExact(data) {
 			return []string{bySurgery}

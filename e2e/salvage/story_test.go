@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -78,7 +79,7 @@ func withoutBlocksOf(file, text []byte) []byte {
 // withoutOldest returns the db without the pages of the oldest object.
 func (c *crash) withoutOldest() []byte {
 	record, err := proto.Marshal(c.oldest())
-	check(c.t, err)
+	expect.NoError(c.t, err)
 	return withoutBlocksOf(c.disks[0][dbFile], record[:100])
 }
 
@@ -148,7 +149,7 @@ func (c *crash) takesWhatIsLeft(t *testing.T) {
 	}
 	prints(t, 0, "restore "+id+store+" --data-dir="+t.TempDir(), `PARTIAL .* missing from the backup: \d+ to \d+`)
 
-	check(t, os.WriteFile(file+".old", c.backups[0], 0o600))
+	expect.NoError(t, os.WriteFile(file+".old", c.backups[0], 0o600))
 	prints(t, 0, line+" --accept-missing -w json "+file+".old", `"verdict":"partial"`, `"affected":`, key)
 	if !e2etest.KeysIn(t, file)[key] {
 		t.Errorf("%s was not taken from the old snapshot", key)
@@ -187,7 +188,7 @@ func (c *crash) survivesADamagedID(t *testing.T) {
 
 func (c *crash) keepsAStoreEncrypted(t *testing.T) {
 	key, err := age.GenerateX25519Identity()
-	check(t, err)
+	expect.NoError(t, err)
 	line := "restore salvage " + c.with(t, nil) + " --store=" + t.TempDir()
 	prints(t, 0, line+" --encrypt-to="+key.Recipient().String(), "Backup ")
 	prints(t, 2, line, "the backups in the store are encrypted", "--encrypt-to")
@@ -204,7 +205,7 @@ func TestSnapshotFromBeforeARestore(t *testing.T) {
 	client, _ := e2etest.RestoreAndServe(t, dir, "restore", file, "--bump-revision=1000", "--mark-compacted")
 	for i := range 50 {
 		_, err := client.Put(t.Context(), fmt.Sprint("/after/", i), "yes")
-		check(t, err)
+		expect.NoError(t, err)
 	}
 	withoutDB := t.TempDir()
 	e2etest.MustRun(t, "cp", "-r", dir+"/member/wal", withoutDB)
@@ -251,9 +252,9 @@ func TestRequestsOfOtherClients(t *testing.T) {
 	isThere := []clientv3.Cmp{clientv3.Compare(clientv3.Value("/compared"), "=", "yes")}
 	c.write("/absent", 0, clientv3.OpTxn(isThere, []clientv3.Op{clientv3.OpDelete("/registry/configmaps/shop/c1", clientv3.WithPrefix())}, nil))
 	_, err := c.client.Revoke(t.Context(), c.lease)
-	check(t, err)
+	expect.NoError(t, err)
 	_, err = c.client.RoleAdd(t.Context(), "reader")
-	check(t, err)
+	expect.NoError(t, err)
 	hash := e2etest.HashAt(t, c.client, 0)
 	c.kill()
 	c.disks = c.readDisks()
@@ -263,7 +264,7 @@ func TestRequestsOfOtherClients(t *testing.T) {
 		t.Errorf("HashKV is %x, want %x:\n%s", got.Hash, hash.Hash, out)
 	}
 	_, err = client.RoleGet(t.Context(), "reader")
-	check(t, err)
+	expect.NoError(t, err)
 	if lease, err := client.TimeToLive(t.Context(), c.lease); err != nil || lease.TTL >= 0 {
 		t.Errorf("the revoked lease: %v, %v", lease, err)
 	}

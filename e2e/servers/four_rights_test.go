@@ -56,7 +56,7 @@ func (s server) fourRights(t *testing.T) {
 	e2etest.WriteFile(t, config, strings.Replace(string(e2etest.ReadFile(t, config)), "keep: {", "keep: {last: 1} # ", 1))
 	e2etest.ExpectAll(t, u.warns(t, 1, "daemon", "--config", config, "--leader-elect=false", "--once", "prune"), "main: 1 backup removed")
 	left := e2etest.BackupIDs(t, c.Store)
-	expect(t, "the backups after both prunes", e2etest.BackupIDs(t, copies), left...)
+	expectKeys(t, "the backups after both prunes", e2etest.BackupIDs(t, copies), left...)
 	if len(left) > 2 {
 		t.Errorf("more than the rehearsed and the newest backup are left: %q", left)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // manual has the blocks of JSON in docs/permissions.md, by the last bold words before each.
@@ -38,7 +39,7 @@ func (m manual) policy(t *testing.T, name string, statements ...string) string {
 		policy.Statement = append(policy.Statement, json.RawMessage(m[statement]))
 	}
 	text, err := json.Marshal(policy)
-	must(t, err)
+	expect.NoError(t, err)
 	return string(text)
 }
 

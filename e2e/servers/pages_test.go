@@ -11,6 +11,7 @@ import (
 
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3"
 )
@@ -29,25 +30,25 @@ func (s server) withPages(t *testing.T, bucket, prefix string, test func(t *test
 func (s server) put(t *testing.T, bucket, key, content string) {
 	t.Helper()
 	_, err := s.Client().PutObject(t.Context(), &sdk.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(content)})
-	must(t, err)
+	expect.NoError(t, err)
 }
 
 func (s server) delete(t *testing.T, bucket, key string) {
 	t.Helper()
 	_, err := s.Client().DeleteObject(t.Context(), &sdk.DeleteObjectInput{Bucket: &bucket, Key: &key})
-	must(t, err)
+	expect.NoError(t, err)
 }
 
 func collect[T any](t *testing.T, listing iter.Seq2[T, error], format func(T) string) (all []string) {
 	t.Helper()
 	for entry, err := range listing {
-		must(t, err)
+		expect.NoError(t, err)
 		all = append(all, format(entry))
 	}
 	return all
 }
 
-func expect(t *testing.T, what string, got []string, want ...string) {
+func expectKeys(t *testing.T, what string, got []string, want ...string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("%s:\n got %q\nwant %q", what, got, want)
@@ -66,10 +67,10 @@ func (s server) pagesOfObjects(t *testing.T) {
 			s.delete(t, bucket, key)
 		}
 		s.withPages(t, bucket, "objects", func(t *testing.T, store *s3.Store, _ int) {
-			expect(t, "List", collect(t, store.List(t.Context(), ""), func(o storage.Object) string { return o.Key }), keys...)
-			expect(t, "Browse", collect(t, store.Browse(t.Context()), func(f storage.File) string { return f.Key }), keys...)
-			expect(t, "ListDir", collect(t, store.ListDir(t.Context(), ""), strings.Clone), "a/", "b", "c/", "d/", "e")
-			expect(t, "ListDir of a/", collect(t, store.ListDir(t.Context(), "a/"), strings.Clone), "a/1", "a/2/", "a/3")
+			expectKeys(t, "List", collect(t, store.List(t.Context(), ""), func(o storage.Object) string { return o.Key }), keys...)
+			expectKeys(t, "Browse", collect(t, store.Browse(t.Context()), func(f storage.File) string { return f.Key }), keys...)
+			expectKeys(t, "ListDir", collect(t, store.ListDir(t.Context(), ""), strings.Clone), "a/", "b", "c/", "d/", "e")
+			expectKeys(t, "ListDir of a/", collect(t, store.ListDir(t.Context(), "a/"), strings.Clone), "a/1", "a/2/", "a/3")
 			for _, after := range []string{"a/2/x", "a/2", "a/20", "b", "b3", "e"} {
 				var got []string
 				want := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return key <= after })
@@ -77,10 +78,10 @@ func (s server) pagesOfObjects(t *testing.T) {
 					if s.name == "SeaweedFS" && errors.Is(err, errors.ErrUnsupported) {
 						return
 					}
-					must(t, err)
+					expect.NoError(t, err)
 					got = append(got, o.Key)
 				}
-				expect(t, "ListAfter "+after, got, want...)
+				expectKeys(t, "ListAfter "+after, got, want...)
 			}
 		})
 	}
@@ -121,11 +122,11 @@ func (s server) pagesOfVersions(t *testing.T) {
 			}
 			return
 		}
-		expect(t, "Versions", collect(t, store.Versions(t.Context(), "", ""), describe), want...)
-		expect(t, "hidden at", collect(t, store.Versions(t.Context(), "", ""), hiddenAt), times...)
+		expectKeys(t, "Versions", collect(t, store.Versions(t.Context(), "", ""), describe), want...)
+		expectKeys(t, "hidden at", collect(t, store.Versions(t.Context(), "", ""), hiddenAt), times...)
 		later := collect(t, store.Versions(t.Context(), "a/", "a/1"), describe)
-		expect(t, "Versions after a/1", slices.DeleteFunc(later, func(v string) bool { return v == want[0] }), want[1:3]...)
-		expect(t, "VersionDirs", collect(t, store.VersionDirs(t.Context(), ""), strings.Clone), "a/", "b/", "c/", "d/")
+		expectKeys(t, "Versions after a/1", slices.DeleteFunc(later, func(v string) bool { return v == want[0] }), want[1:3]...)
+		expectKeys(t, "VersionDirs", collect(t, store.VersionDirs(t.Context(), ""), strings.Clone), "a/", "b/", "c/", "d/")
 	})
 }
 
@@ -135,17 +136,17 @@ func (s server) pagesOfUploads(t *testing.T) {
 	client, keys := s.Client(), []string{"a/1", "a/2", "a/2", "b", "c"}
 	for _, key := range keys {
 		upload, err := client.CreateMultipartUpload(t.Context(), &sdk.CreateMultipartUploadInput{Bucket: new(bucket), Key: &key})
-		must(t, err)
+		expect.NoError(t, err)
 		for i := range int32(3) {
 			_, err := client.UploadPart(t.Context(), &sdk.UploadPartInput{
 				Bucket: new(bucket), Key: &key, UploadId: upload.UploadId, PartNumber: new(i + 1), Body: strings.NewReader("part"),
 			})
-			must(t, err)
+			expect.NoError(t, err)
 		}
 	}
 	s.withPages(t, bucket, "", func(t *testing.T, store *s3.Store, _ int) {
 		leftovers, err := store.Leftovers(t.Context(), time.Now().Add(time.Hour))
-		must(t, err)
+		expect.NoError(t, err)
 		var names []string
 		for _, l := range leftovers {
 			if time.Since(l.Since) > time.Hour {
@@ -158,7 +159,7 @@ func (s server) pagesOfUploads(t *testing.T) {
 		if s.badMarkers {
 			names, want = slices.Compact(names), slices.Compact(slices.Clone(keys))
 		}
-		expect(t, "Leftovers", names, want...)
+		expectKeys(t, "Leftovers", names, want...)
 	})
 }
 
@@ -173,13 +174,13 @@ func (s server) pagesOfALog(t *testing.T) {
 		}
 	}
 	s.withPages(t, locked, "log", func(t *testing.T, store *s3.Store, size int) {
-		expect(t, "List", collect(t, store.List(t.Context(), ""), func(o storage.Object) string { return o.Key }), current...)
+		expectKeys(t, "List", collect(t, store.List(t.Context(), ""), func(o storage.Object) string { return o.Key }), current...)
 		if s.badMarkers && size == 1 {
 			return // See pagesOfVersions.
 		}
 		// At the end of a page, SeaweedFS can omit the first segment of a merged object. No reader needs that segment.
 		isFirst := func(key string) bool { return slices.Contains([]string{"01", "04", "07"}, key) }
 		listed := collect(t, store.Versions(t.Context(), "", ""), func(v []storage.Version) string { return v[0].Key })
-		expect(t, "Versions", slices.DeleteFunc(listed, isFirst), slices.DeleteFunc(slices.Clone(all), isFirst)...)
+		expectKeys(t, "Versions", slices.DeleteFunc(listed, isFirst), slices.DeleteFunc(slices.Clone(all), isFirst)...)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3"
@@ -25,7 +26,7 @@ func (s server) policiesOnMinIO(t *testing.T) {
 	need.Linux(t) // env -C
 	need.Built(t, "mc")
 	m := readManual(t, locked, "roles")
-	expect(t, "the policies of the manual", slices.Sorted(maps.Keys(m)),
+	expectKeys(t, "the policies of the manual", slices.Sorted(maps.Keys(m)),
 		"Bucket policy", "Four rights", "Lifecycle rule", "On Amazon", "On MinIO", "Pruner", "Reader", "Writer", "capture")
 	setPolicy := func(policy string) error {
 		_, err := s.Client().PutBucketPolicy(t.Context(), &sdk.PutBucketPolicyInput{Bucket: new(locked), Policy: &policy})
@@ -34,7 +35,7 @@ func (s server) policiesOnMinIO(t *testing.T) {
 	if setPolicy(m.policy(t, "Bucket policy", "On Amazon")) == nil {
 		t.Error("the manual says that MinIO refuses the statement for Amazon")
 	}
-	must(t, setPolicy(m["Bucket policy"]))
+	expect.NoError(t, setPolicy(m["Bucket policy"]))
 	s.mc(t, m["Lifecycle rule"], "ilm", "rule", "import", "m/"+locked)
 	e2etest.ExpectAll(t, s.mc(t, "", "ilm", "rule", "export", "m/"+locked), `"NoncurrentDays":30`)
 	t.Run("roles", func(t *testing.T) { s.roles(t, m) })
@@ -77,10 +78,10 @@ func (s server) roles(t *testing.T, m manual) {
 	prune := []string{"snapshot", "prune", "--keep-last=1", "--apply", "--store", c.Store}
 	writer.cannot(t, prune...)
 	pruner.can(t, ids[0], prune...)
-	expect(t, "the locked backups", e2etest.BackupIDs(t, c.Store), ids[1:]...)
+	expectKeys(t, "the locked backups", e2etest.BackupIDs(t, c.Store), ids[1:]...)
 	reader.can(t, ids[0], c.ReadArgs("snapshot", "copy", ids[0], "--deleted", "--to", copies)...)
 	writer.can(t, ids[0], "snapshot", "copy", "--all", "--store", copies, "--to", c.Store)
-	expect(t, "the backups after the prune was undone", e2etest.BackupIDs(t, c.Store), ids...)
+	expectKeys(t, "the backups after the prune was undone", e2etest.BackupIDs(t, c.Store), ids...)
 	s.cannotExtendFurther(t, writer, "roles")
 }
 
@@ -115,7 +116,7 @@ func (s server) policyOfInit(t *testing.T) {
 func (s server) cannotExtendFurther(t *testing.T, u user, prefix string) {
 	opener := s3.Opener{Now: time.Now, AccessKey: u.name, SecretKey: u.secret}
 	store, err := opener.Open(t.Context(), s.URL(locked, "", "lock-mode=COMPLIANCE", "lock-for=40d"), false)
-	must(t, err)
+	expect.NoError(t, err)
 	err = store.(*s3.Store).ExtendLock(t.Context(), s.keys(t, locked, prefix)[0])
 	e2etest.ExpectAll(t, fmt.Sprint(err), "AccessDenied")
 }

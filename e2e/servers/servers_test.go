@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3"
@@ -95,13 +96,6 @@ func (s server) contract(t *testing.T) {
 func open(t *testing.T, u *url.URL) *s3.Store {
 	t.Helper()
 	store, err := s3.Opener{Now: time.Now, Random: rand.Reader}.Open(t.Context(), u, false)
-	must(t, err)
+	expect.NoError(t, err)
 	return store.(*s3.Store)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

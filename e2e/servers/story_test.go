@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -32,7 +33,7 @@ func (s server) begin(t *testing.T, bucket string, settings ...string) *e2etest.
 func (s server) keys(t *testing.T, bucket, prefix string) []string {
 	var keys []string
 	for o, err := range open(t, s.URL(bucket, prefix)).List(t.Context(), "") {
-		must(t, err)
+		expect.NoError(t, err)
 		keys = append(keys, prefix+"/"+o.Key)
 	}
 	return keys
@@ -81,7 +82,7 @@ func (s server) story(t *testing.T) {
 	c.Start()
 	c.Put("/captured", "after the backups")
 	c.Stop()
-	expect(t, "the rehearsed and the newest backup", prune(t, c), ids[0], ids[2])
+	expectKeys(t, "the rehearsed and the newest backup", prune(t, c), ids[0], ids[2])
 	restoreNow(t, c)
 }
 
@@ -90,13 +91,13 @@ func (s server) storyWithLocks(t *testing.T) {
 	c := s.begin(t, locked, "lock-mode=COMPLIANCE", "lock-for=1d")
 	ids := saveTwice(t, c)
 	s.captureUntilMerged(c, locked, "etcd")
-	expect(t, "locked backups", prune(t, c), ids...)
+	expectKeys(t, "locked backups", prune(t, c), ids...)
 	if _, stderr, code := e2etest.Etcdha(t, c.ReadArgs("snapshot", "verify", "now")...); code != 0 || strings.Contains(stderr, "deleted") {
 		t.Errorf("before any deletion: exit %d\n%s", code, stderr)
 	}
 	longer := open(t, s.URL(locked, "", "lock-mode=COMPLIANCE", "lock-for=2d"))
 	for _, key := range s.keys(t, locked, "etcd/default") {
-		must(t, longer.ExtendLock(t.Context(), key))
+		expect.NoError(t, longer.ExtendLock(t.Context(), key))
 		s.delete(t, locked, key)
 	}
 	e2etest.ExpectAll(t, restoreNow(t, c), "3 locked backups were deleted", "captured changes were deleted")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -27,24 +28,17 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // connect returns two connections to this host. There, sh takes the place of etcdha, and the user that of root.
 func connect(t *testing.T) (conns [2]*Conn) {
 	dir := t.TempDir()
-	check(t, os.WriteFile(filepath.Join(dir, "id"), []byte("#!/bin/sh\necho 0\n"), 0o700))
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, "id"), []byte("#!/bin/sh\necho 0\n"), 0o700))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	t.Setenv(lockVariable, filepath.Join(dir, "lock"))
 	self, err := os.Executable()
-	check(t, err)
+	expect.NoError(t, err)
 	for i := range conns {
 		conns[i], err = Dial(t.Context(), Destination{}, Program{File: self})
-		check(t, err)
+		expect.NoError(t, err)
 		t.Cleanup(conns[i].Close)
 	}
 	return conns
@@ -82,7 +76,7 @@ func TestServe(t *testing.T) {
 	need.Programs(t, "flock")
 	conns, temporary, held := connect(t), filepath.Join(t.TempDir(), "copies"), filepath.Join(t.TempDir(), "held")
 	_, _, err := conns[0].Lock(t.Context(), Holder{Operator: "a", Login: 1})
-	check(t, errors.Join(err, conns[0].TempDir(t.Context(), temporary)))
+	expect.NoError(t, errors.Join(err, conns[0].TempDir(t.Context(), temporary)))
 	if other, isLocked, err := conns[1].Lock(t.Context(), Holder{Operator: "a", Login: 2}); isLocked || other.Login != 1 {
 		t.Errorf("the host was not recognized under its other name: %+v, %v", other, err)
 	}
@@ -97,16 +91,16 @@ func TestServe(t *testing.T) {
 		t.Fatalf("the lock was not released after %v", err)
 	}
 	_, err = conns[1].Run(t.Context(), scripts("flock -w 60 "+held+" test ! -e "+temporary), nil)
-	check(t, err)
+	expect.NoError(t, err)
 }
 
 func TestCopy(t *testing.T) {
 	conns, dir := connect(t), t.TempDir()
 	for _, data := range [][]byte{{}, make([]byte, chunkSize), slices.Concat([]byte("a"), make([]byte, 2*chunkSize), []byte("b\x00"))} {
-		check(t, os.WriteFile(dir+"/source", data, 0o600))
+		expect.NoError(t, os.WriteFile(dir+"/source", data, 0o600))
 		for _, to := range conns {
 			target := filepath.Join(t.TempDir(), "wal", "copy")
-			check(t, Copy(t.Context(), to, target, conns[0], dir+"/source"))
+			expect.NoError(t, Copy(t.Context(), to, target, conns[0], dir+"/source"))
 			if got, err := os.ReadFile(target); err != nil || !bytes.Equal(got, data) {
 				t.Errorf("%d bytes differ from their copy of %d: %v", len(data), len(got), err)
 			}

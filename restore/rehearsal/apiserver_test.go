@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -28,16 +29,17 @@ func serveAnswers(file string, flags []string) {
 		values[name] = value
 	}
 	var answers map[string]json.RawMessage
-	must(json.Unmarshal(must1(os.ReadFile(file)), &answers))
-	pair := must1(tls.LoadX509KeyPair(values["--tls-cert-file"], values["--tls-private-key-file"]))
-	l := must1(net.Listen("tcp", values["--bind-address"]+":"+values["--secure-port"]))
-	must(http.Serve(tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}}), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	must.Do(json.Unmarshal(must.Get(os.ReadFile(file)), &answers))
+	pair := must.Get(tls.LoadX509KeyPair(values["--tls-cert-file"], values["--tls-private-key-file"]))
+	l := must.Get(net.Listen("tcp", values["--bind-address"]+":"+values["--secure-port"]))
+	l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}})
+	must.Do(http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := answers[r.URL.Path]
 		if !ok {
 			w.WriteHeader(http.StatusNotFound)
 			answer = json.RawMessage(`{"code":404,"message":"not found"}`)
 		}
-		must1(w.Write(answer))
+		must.Get(w.Write(answer))
 	})))
 }
 
@@ -58,7 +60,7 @@ func answers(pods, leases int) map[string]any {
 
 func (s *stage) serves(answers map[string]any) {
 	file := filepath.Join(s.TempDir(), "answers.json")
-	must(os.WriteFile(file, must1(json.Marshal(answers)), 0o600))
+	must.Do(os.WriteFile(file, must.Get(json.Marshal(answers)), 0o600))
 	s.options.KubeAPIServer = []string{self(), apiserverCommand, s.pids, file}
 }
 

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -32,7 +33,7 @@ const (
 func newSnapshot(t testing.TB, compacted bool) []byte {
 	m := dbtest.New(t)
 	m.Apply(4, 1000)
-	must1(m.Lessor.Grant(leaseID, 3600))
+	must.Get(m.Lessor.Grant(leaseID, 3600))
 	m.KV.Put([]byte("/registry/leases/holder"), []byte("k8s\x00 alive"), leaseID)
 	for range 2 {
 		for i := range podCount {
@@ -103,18 +104,7 @@ func withAuth(be backend.Backend) {
 // verified returns a verified snapshot. The restored db, the read db and the report can be of three
 // snapshots.
 func verified(t testing.TB, restored, read, reported []byte) rehearsal.Snapshot {
-	db := must1(dbfile.Open(bytes.NewReader(read), int64(len(read))))
-	report := must1(must1(dbfile.Open(bytes.NewReader(reported), int64(len(reported)))).Inspect(t.Context()))
+	db := must.Get(dbfile.Open(bytes.NewReader(read), int64(len(read))))
+	report := must.Get(must.Get(dbfile.Open(bytes.NewReader(reported), int64(len(reported)))).Inspect(t.Context()))
 	return rehearsal.Snapshot{ReaderAt: bytes.NewReader(restored), Size: int64(len(restored)), DB: db, Report: report}
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must1[T any](v T, err error) T {
-	must(err)
-	return v
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -83,7 +84,7 @@ func TestMembersThatDoNotComeUp(t *testing.T) {
 		detail  string
 	}{
 		{"refuse their flags", func(pids string) []string {
-			return []string{must1(exec.LookPath("sh")), "-c", `echo "no such flag: $0" >&2; exit 2`}
+			return []string{must.Get(exec.LookPath("sh")), "-c", `echo "no such flag: $0" >&2; exit 2`}
 		}, time.Minute, "no such flag: --config-file="},
 		{"say nothing", func(pids string) []string { return []string{self(), silentCommand, pids} }, 2 * time.Second, "wait for a leader: context deadline exceeded"},
 	}
@@ -106,7 +107,8 @@ func TestMembersThatDoNotComeUp(t *testing.T) {
 // If no etcd can be run, the problem is the host, not the backup: an error instead of a verdict.
 func TestMissingEtcdIsNotAVerdict(t *testing.T) {
 	good := newSnapshot(t, true)
-	for name, command := range map[string]string{"ends without a word": must1(exec.LookPath("false")), "is not there": "/nonexistent/etcd"} {
+	commands := map[string]string{"ends without a word": must.Get(exec.LookPath("false")), "is not there": "/nonexistent/etcd"}
+	for name, command := range commands {
 		t.Run(name, func(t *testing.T) {
 			s := newStage(t, 1)
 			s.options.Command = []string{command}

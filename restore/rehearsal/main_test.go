@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -34,7 +35,7 @@ const (
 
 func TestMain(m *testing.M) {
 	if len(os.Args) > 2 && (os.Args[1] == memberCommand || os.Args[1] == silentCommand || os.Args[1] == apiserverCommand) {
-		must(os.WriteFile(filepath.Join(os.Args[2], strconv.Itoa(os.Getpid())), nil, 0o600))
+		must.Do(os.WriteFile(filepath.Join(os.Args[2], strconv.Itoa(os.Getpid())), nil, 0o600))
 		if os.Args[1] == memberCommand {
 			etcdmain.Main(append([]string{"etcd"}, os.Args[3:]...))
 			return
@@ -51,7 +52,7 @@ func TestMain(m *testing.M) {
 }
 
 // self returns the path of this test binary.
-func self() string { return must1(os.Executable()) }
+func self() string { return must.Get(os.Executable()) }
 
 // stage is a rehearsal before its start.
 type stage struct {
@@ -87,7 +88,7 @@ func (s *stage) run(snap rehearsal.Snapshot) (snapshot.Checks, []string, error) 
 		s.Errorf("processes %v are left", s.processes())
 	}
 	var left []string
-	for _, e := range must1(os.ReadDir(s.options.Dir)) {
+	for _, e := range must.Get(os.ReadDir(s.options.Dir)) {
 		left = append(left, filepath.Join(s.options.Dir, e.Name()))
 	}
 	if diff := cmp.Diff(slices.Sorted(slices.Values(logs)), left); diff != "" {
@@ -110,8 +111,8 @@ func (s *stage) processes() []int {
 // started returns all members that ever ran.
 func (s *stage) started() []int {
 	var pids []int
-	for _, e := range must1(os.ReadDir(s.pids)) {
-		pids = append(pids, must1(strconv.Atoi(e.Name())))
+	for _, e := range must.Get(os.ReadDir(s.pids)) {
+		pids = append(pids, must.Get(strconv.Atoi(e.Name())))
 	}
 	return pids
 }
@@ -146,12 +147,12 @@ func (s *stage) mustFailAt(snap rehearsal.Snapshot, name string) (detail, log st
 	if len(logs) == 0 {
 		return last.Detail, ""
 	}
-	if !strings.HasSuffix(logs[0], "-m1.log") || must1(os.Stat(logs[0])).Mode() != 0o600 {
-		s.Errorf("log %s has mode %v", logs[0], must1(os.Stat(logs[0])).Mode())
+	if !strings.HasSuffix(logs[0], "-m1.log") || must.Get(os.Stat(logs[0])).Mode() != 0o600 {
+		s.Errorf("log %s has mode %v", logs[0], must.Get(os.Stat(logs[0])).Mode())
 	}
 	var all strings.Builder // a member may be killed before it has written anything, because another one has ended
 	for _, name := range logs {
-		all.Write(must1(os.ReadFile(name)))
+		all.Write(must.Get(os.ReadFile(name)))
 	}
 	return last.Detail, all.String()
 }

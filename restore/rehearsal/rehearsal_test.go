@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -162,7 +163,7 @@ func TestKeepCluster(t *testing.T) {
 		if alive := s.processes(); len(alive) != 1 || len(c.Members) != 1 {
 			t.Errorf("processes %v of members %v", alive, c.Members)
 		}
-		client := must1(c.Config().Dial(c.Members[0].ClientURL))
+		client := must.Get(c.Config().Dial(c.Members[0].ClientURL))
 		defer client.Close()
 		got, err := client.Get(ctx, "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err != nil || got.Count != podCount-2 {
@@ -171,7 +172,7 @@ func TestKeepCluster(t *testing.T) {
 		if !strings.HasPrefix(c.Members[0].ClientURL, "https://127.0.0.1:") || !strings.HasPrefix(c.Dir, s.options.Dir) {
 			t.Errorf("member at %s in %s", c.Members[0].ClientURL, c.Dir)
 		}
-		if mode := must1(os.Stat(c.Dir)).Mode().Perm(); mode != 0o700 {
+		if mode := must.Get(os.Stat(c.Dir)).Mode().Perm(); mode != 0o700 {
 			t.Errorf("directory of mode %v", mode)
 		}
 		return errors.New("seen enough")
@@ -230,7 +231,7 @@ func TestSpaceForKeptCluster(t *testing.T) {
 		if match == nil {
 			t.Fatalf("error %v", err)
 		}
-		return must1(strconv.ParseInt(match[1], 10, 64)) - 1 // the message rounds up
+		return must.Get(strconv.ParseInt(match[1], 10, 64)) - 1 // the message rounds up
 	}
 	keep := func(context.Context, *throwaway.Cluster) error { return nil }
 	one := need(1, false, nil)
@@ -258,11 +259,11 @@ func TestLeftoversOfKilledRehearsalsAreRemoved(t *testing.T) {
 	s.options.Dir = filepath.Join(parent, "dir")
 	dead, living := filepath.Join(s.options.Dir, "etcdha-throwaway-1"), filepath.Join(s.options.Dir, "etcdha-throwaway-2")
 	for _, dir := range []string{dead, living} {
-		must(os.MkdirAll(filepath.Join(dir, "m1", "data"), 0o700))
-		must(os.WriteFile(filepath.Join(dir, "lock"), nil, 0o600))
+		must.Do(os.MkdirAll(filepath.Join(dir, "m1", "data"), 0o700))
+		must.Do(os.WriteFile(filepath.Join(dir, "lock"), nil, 0o600))
 	}
-	f := must1(os.OpenFile(filepath.Join(living, "lock"), os.O_RDWR, 0))
-	must(unix.Flock(int(f.Fd()), unix.LOCK_EX))
+	f := must.Get(os.OpenFile(filepath.Join(living, "lock"), os.O_RDWR, 0))
+	must.Do(unix.Flock(int(f.Fd()), unix.LOCK_EX))
 	flipped := bytes.Clone(good)
 	flipped[5000] ^= 1
 	checks, _, err := rehearsal.Run(t.Context(), verified(t, flipped, good, good), s.options) // ends early

@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A batch is the entries first to last of one term, and the commit index after them.
@@ -25,35 +27,28 @@ func writeWAL(t testing.TB, batches []batch, damaged ...string) (files []string)
 	wal.SegmentSizeBytes = 3000
 	dir := filepath.Join(t.TempDir(), "wal")
 	ids, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(uint64(1)), ClusterID: new(uint64(7))})
-	must(t, err)
+	expect.NoError(t, err)
 	w, err := wal.Create(etcdLog, dir, ids)
-	must(t, err)
+	expect.NoError(t, err)
 	w.SetUnsafeNoFsync()
 	for _, b := range batches {
 		for index := b.first; index <= b.last; index++ {
 			state := &raftpb.HardState{Term: &b.term, Commit: new(min(b.commit, index))}
-			must(t, w.Save(state, []*raftpb.Entry{{Term: &b.term, Index: &index, Data: dataOf(b.term, index)}}))
+			expect.NoError(t, w.Save(state, []*raftpb.Entry{{Term: &b.term, Index: &index, Data: dataOf(b.term, index)}}))
 		}
 	}
-	must(t, w.Close())
+	expect.NoError(t, w.Close())
 	files, err = filepath.Glob(filepath.Join(dir, "*.wal"))
-	must(t, err)
+	expect.NoError(t, err)
 	for _, name := range files {
 		data, err := os.ReadFile(name)
-		must(t, err)
+		expect.NoError(t, err)
 		for _, position := range damaged {
 			data = bytes.ReplaceAll(data, []byte("<"+position+">"), []byte("["+position+"]"))
 		}
-		must(t, os.WriteFile(name, data, 0o600))
+		expect.NoError(t, os.WriteFile(name, data, 0o600))
 	}
 	return files
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func logIn(t testing.TB, files []string) *log {
@@ -74,7 +69,7 @@ func TestLogsFillEachOthersHoles(t *testing.T) {
 	written := []batch{{2, 1, 20, 20}, {3, 21, 45, 40}}
 	a := logIn(t, writeWAL(t, written, "2.5", "3.43"))
 	files := writeWAL(t, written)
-	must(t, os.Remove(files[1]))
+	expect.NoError(t, os.Remove(files[1]))
 	b := logIn(t, files)
 	if a.cutOff || b.cutOff || a.err() == nil || b.err() == nil {
 		t.Errorf("both are damaged, and have their end: %v, %v", a.damage, b.damage)
@@ -108,7 +103,7 @@ func TestALostEndIsNoticed(t *testing.T) {
 	if l := logIn(t, files); l.cutOff || len(l.damage) > 0 {
 		t.Errorf("a sound log: %v", l.damage)
 	}
-	must(t, os.Remove(files[len(files)-1]))
+	expect.NoError(t, os.Remove(files[len(files)-1]))
 	if !logIn(t, files).cutOff {
 		t.Error("the last file is not missed")
 	}
@@ -121,7 +116,7 @@ func TestALostEndIsNoticed(t *testing.T) {
 func FuzzLog(f *testing.F) {
 	name := writeWAL(f, []batch{{2, 1, 8, 8}})[0]
 	sound, err := os.ReadFile(name)
-	must(f, err)
+	expect.NoError(f, err)
 	for at := uint(0); at < 400; at += 7 {
 		f.Add(at, []byte{sound[at] ^ 1})
 		f.Add(at, zeroSector)
@@ -129,7 +124,7 @@ func FuzzLog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, at uint, patch []byte) {
 		data := bytes.Clone(sound)
 		copy(data[at%uint(len(data)):], patch)
-		must(t, os.WriteFile(name, data, 0o600))
+		expect.NoError(t, os.WriteFile(name, data, 0o600))
 		for _, e := range joinLogs(logIn(t, []string{name})).entries {
 			if loaded, err := e.load(); err != nil || !bytes.Equal(loaded.Data, dataOf(2, e.Index)) {
 				t.Errorf("entry %v: %v, %v", e.Position, loaded, err)

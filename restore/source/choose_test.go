@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -79,7 +80,7 @@ func TestLineagesInDifferentStores(t *testing.T) {
 	}
 	status := &pb.StatusResponse{Header: &pb.ResponseHeader{Revision: young.Revision}, RaftTerm: young.RaftTerm, RaftIndex: young.RaftIndex}
 	_, err = fmt.Sscanf(young.Cluster.ID, "%x", &status.Header.ClusterId)
-	must(t, err)
+	expect.NoError(t, err)
 	skipYoung := func(_ source.Store, l snapshot.Listing) bool { return l.ID == young.ID }
 	for name, c := range map[string]struct {
 		source.Query
@@ -93,7 +94,7 @@ func TestLineagesInDifferentStores(t *testing.T) {
 		"revision":   {source.Query{Ref: source.Now, Revision: 8}, old},
 	} {
 		choice, err := storesOf(a, b).Choose(t.Context(), c.Query)
-		must(t, err)
+		expect.NoError(t, err)
 		highest, err := choice.Source(time.Now).HighestRevision(t.Context())
 		if choice.Backup.ID != c.want.ID || highest != old.Revision || err != nil {
 			t.Errorf("%s: %s, want %s; highest revision %d, error %v", name, choice.Backup.ID, c.want.ID, highest, err)
@@ -104,7 +105,7 @@ func TestLineagesInDifferentStores(t *testing.T) {
 	for ahead, want := range map[time.Duration]*snapshot.Backup{5 * time.Minute: young, 5 * time.Hour: old} {
 		b.Now = func() time.Time { return young.Started.Add(-ahead) }
 		choice, err := storesOf(a, b).Choose(t.Context(), source.Query{Ref: source.Now, Unattended: true})
-		must(t, err)
+		expect.NoError(t, err)
 		if choice.Backup.ID != want.ID || (len(choice.Passed) == 1) != (want == old) {
 			t.Errorf("%s ahead: %s, want %s; passed over: %v", ahead, choice.Backup.ID, want.ID, choice.Passed)
 		}
@@ -113,7 +114,7 @@ func TestLineagesInDifferentStores(t *testing.T) {
 	// A host whose clock is behind still finds the backup, and does not rely on its date.
 	a.Now = func() time.Time { return time.Unix(0, 0) }
 	choice, err := storesOf(a).Choose(t.Context(), source.Query{Ref: source.Now})
-	if must(t, err); choice.Backup.ID != old.ID || !choice.Until.IsZero() {
+	if expect.NoError(t, err); choice.Backup.ID != old.ID || !choice.Until.IsZero() {
 		t.Errorf("%s until %s", choice.Backup.ID, choice.Until)
 	}
 }

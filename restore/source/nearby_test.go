@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
@@ -33,8 +34,8 @@ func newDisk(t *testing.T, files ...string) *disk {
 	d := &disk{root: t.TempDir()}
 	for _, name := range files {
 		name = filepath.Join(d.root, name)
-		must(t, os.MkdirAll(filepath.Dir(name), 0o700))
-		must(t, os.WriteFile(name, nil, 0o600))
+		expect.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		expect.NoError(t, os.WriteFile(name, nil, 0o600))
 	}
 	return d
 }

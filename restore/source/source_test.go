@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -24,22 +25,15 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // startEtcd starts a member with some keys, and returns its client URL.
 func startEtcd(t *testing.T, keys int) string {
 	endpoint := etcdtest.Start(t, nil)
 	client, err := etcdclient.Config{InsecureTransport: true, DialTimeout: time.Minute}.Dial(endpoint)
-	must(t, err)
+	expect.NoError(t, err)
 	defer client.Close()
 	for i := range keys {
 		_, err := client.Put(t.Context(), fmt.Sprintf("/registry/pods/default/%d", i), "a pod")
-		must(t, err)
+		expect.NoError(t, err)
 	}
 	return endpoint
 }
@@ -48,19 +42,19 @@ func startEtcd(t *testing.T, keys int) string {
 func saveBoth(t *testing.T, endpoint, file string) (*snapshot.Catalog, *snapshot.Backup) {
 	log := slog.New(slog.DiscardHandler)
 	store, err := kinds.Open(t.Context(), t.TempDir(), true, storage.OpenOptions{Now: time.Now, Random: rand.Reader})
-	must(t, err)
+	expect.NoError(t, err)
 	catalog := &snapshot.Catalog{Store: store, Cluster: "c", Now: time.Now}
 	cluster, err := snapshot.Connect(t.Context(), etcdclient.Config{
 		Endpoints: []string{endpoint}, InsecureTransport: true, DialTimeout: time.Minute, CommandTimeout: time.Minute,
 	}, log)
-	must(t, err)
+	expect.NoError(t, err)
 	defer cluster.Close()
 	member, err := cluster.Choose(t.Context(), false)
-	must(t, err)
+	expect.NoError(t, err)
 	saved, err := snapshot.Save(t.Context(), snapshot.SaveOptions{
 		Member: member, File: file, Catalogs: []*snapshot.Catalog{catalog}, Now: time.Now, Random: rand.Reader, Log: log,
 	})
-	must(t, err)
+	expect.NoError(t, err)
 	return catalog, saved.Stores[0].Backup
 }
 
@@ -72,20 +66,20 @@ func TestSources(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "snapshot.db")
 	catalog, backup := saveBoth(t, startEtcd(t, keys), file)
 	content, err := os.ReadFile(file)
-	must(t, err)
-	must(t, os.WriteFile(file+".gz", packed(t, content), 0o600))
+	expect.NoError(t, err)
+	expect.NoError(t, os.WriteFile(file+".gz", packed(t, content), 0o600))
 
 	plain, err := source.FromFile(file, func() (*seal.Identities, error) {
 		t.Error("a plain file needs no identity")
 		return nil, nil
 	}, time.Now)
-	must(t, err)
+	expect.NoError(t, err)
 	gz, err := source.FromFile(file+".gz", noIdentities, time.Now)
-	must(t, err)
+	expect.NoError(t, err)
 	for _, src := range []*source.Source{plain, gz, source.FromBackup(catalog, backup, time.Now)} {
 		t.Run(filepath.Ext(src.Name), func(t *testing.T) {
 			opened, err := src.Verify(t.Context(), t.TempDir())
-			must(t, err)
+			expect.NoError(t, err)
 			defer opened.Close()
 			if err := opened.Checks.Err(); err != nil || opened.Report.TotalKeys != keys {
 				t.Errorf("%v, %+v", err, opened.Report)
@@ -97,12 +91,12 @@ func TestSources(t *testing.T) {
 
 			var done, total int64
 			input, err := src.Input(t.Context(), func(d, all int64) { done, total = d, all })
-			must(t, err)
+			expect.NoError(t, err)
 			if src.Backup == nil && !src.HasKubernetes(t.Context()) {
 				t.Error("the keys of Kubernetes are not noticed before the restore begins")
 			}
 			var restored bytes.Buffer
-			must(t, input.Write(t.Context(), &restored))
+			expect.NoError(t, input.Write(t.Context(), &restored))
 			if input.Size != int64(len(content)) || !bytes.Equal(restored.Bytes(), content) {
 				t.Errorf("a restore gets %d bytes, want %d", restored.Len(), input.Size)
 			}
@@ -123,7 +117,7 @@ func TestRecord(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "snapshot.db")
 	catalog, backup := saveBoth(t, startEtcd(t, 1), file)
 	plain, err := source.FromFile(file, noIdentities, time.Now)
-	must(t, err)
+	expect.NoError(t, err)
 	stored := source.FromBackup(catalog, backup, time.Now)
 	for verdict, want := range map[snapshot.Verdict]error{snapshot.Match: nil, snapshot.Mismatch: fail.ErrVerification} {
 		report := snapshot.Report{Kind: snapshot.ReportVerification, Time: time.Now(), Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: verdict}}}
@@ -133,7 +127,7 @@ func TestRecord(t *testing.T) {
 			}
 		}
 		found, err := catalog.Resolve(t.Context(), backup.ID, nil)
-		must(t, err)
+		expect.NoError(t, err)
 		if last, err := catalog.LatestReport(t.Context(), found, report.Kind); err != nil || last == nil || last.Passed != (want == nil) {
 			t.Errorf("%s: the last report is %+v, %v", verdict, last, err)
 		}
@@ -143,15 +137,15 @@ func TestRecord(t *testing.T) {
 func TestDamagedFiles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "snapshot.gz")
 	whole := packed(t, bytes.Repeat([]byte("not a db"), 1<<10))
-	must(t, os.WriteFile(name, whole[:len(whole)-9], 0o600))
+	expect.NoError(t, os.WriteFile(name, whole[:len(whole)-9], 0o600))
 	src, err := source.FromFile(name, noIdentities, time.Now)
-	must(t, err)
+	expect.NoError(t, err)
 	opened, err := src.Verify(t.Context(), t.TempDir())
-	must(t, err)
+	expect.NoError(t, err)
 	if err := opened.Checks.Err(); !errors.Is(err, fail.ErrVerification) || opened.Plain != nil {
 		t.Errorf("a truncated file is accepted: %v", err)
 	}
-	must(t, opened.Close())
+	expect.NoError(t, opened.Close())
 	if _, err := src.Input(t.Context(), nil); !errors.Is(err, fail.ErrVerification) {
 		t.Errorf("a truncated file is restored: %v", err)
 	}
@@ -167,6 +161,6 @@ func packed(t *testing.T, content []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	_, err := w.Write(content)
-	must(t, errors.Join(err, w.Close()))
+	expect.NoError(t, errors.Join(err, w.Close()))
 	return out.Bytes()
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // bbolt maps the file and trusts it, so a damaged file can end the process. Therefore it runs in a child
@@ -102,11 +104,11 @@ func (c *boltChecker) ask(path string) (string, error) {
 }
 
 func (c *boltChecker) start() {
-	c.cmd = exec.CommandContext(c.t.Context(), must1(os.Executable()))
+	c.cmd = exec.CommandContext(c.t.Context(), must.Get(os.Executable()))
 	c.cmd.Env = append(os.Environ(), boltCheckerEnv+"=1", "GOTRACEBACK=none")
-	c.in = must1(c.cmd.StdinPipe())
-	c.out = bufio.NewReader(must1(c.cmd.StdoutPipe()))
-	must(c.cmd.Start())
+	c.in = must.Get(c.cmd.StdinPipe())
+	c.out = bufio.NewReader(must.Get(c.cmd.StdoutPipe()))
+	must.Do(c.cmd.Start())
 }
 
 func (c *boltChecker) stop() {

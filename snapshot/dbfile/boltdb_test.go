@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // boltShape describes a db of bbolt that etcd would not write, apart from etcd's first two buckets.
@@ -41,27 +43,27 @@ var boltShapes = []boltShape{
 // buildBolt writes a db of the given shape in several transactions.
 func buildBolt(t testing.TB, s boltShape, seed uint64) []byte {
 	path := filepath.Join(t.TempDir(), "bolt")
-	db := must1(bolt.Open(path, 0o600, &bolt.Options{PageSize: s.pageSize, NoFreelistSync: s.noFreelist, NoSync: true}))
+	db := must.Get(bolt.Open(path, 0o600, &bolt.Options{PageSize: s.pageSize, NoFreelistSync: s.noFreelist, NoSync: true}))
 	rng := seeded(seed)
-	must(db.Update(func(tx *bolt.Tx) error {
+	must.Do(db.Update(func(tx *bolt.Tx) error {
 		for _, name := range []string{"key", "meta"} { // every db of etcd has these
-			must1(tx.CreateBucket([]byte(name)))
+			must.Get(tx.CreateBucket([]byte(name)))
 		}
 		return nil
 	}))
 	for b := range s.buckets {
 		name := fmt.Appendf(nil, "bucket-%04d", b)
-		must(db.Update(func(tx *bolt.Tx) error {
-			return s.fill(must1(tx.CreateBucket(name)), s.depth, rng)
+		must.Do(db.Update(func(tx *bolt.Tx) error {
+			return s.fill(must.Get(tx.CreateBucket(name)), s.depth, rng)
 		}))
 		if s.deletes > 0 {
-			must(db.Update(func(tx *bolt.Tx) error {
+			must.Do(db.Update(func(tx *bolt.Tx) error {
 				return s.thin(tx.Bucket(name), rng)
 			}))
 		}
 	}
-	must(db.Close())
-	return must1(os.ReadFile(path))
+	must.Do(db.Close())
+	return must.Get(os.ReadFile(path))
 }
 
 func (s boltShape) fill(b *bolt.Bucket, depth int, rng *rand.Rand) error {
@@ -70,10 +72,10 @@ func (s boltShape) fill(b *bolt.Bucket, depth int, rng *rand.Rand) error {
 		for j := range value {
 			value[j] = byte(rng.Uint32())
 		}
-		must(b.Put(fmt.Appendf(nil, "key-%06d", i*7%s.keys), value))
+		must.Do(b.Put(fmt.Appendf(nil, "key-%06d", i*7%s.keys), value))
 	}
 	for i := range depth {
-		must(s.fill(must1(b.CreateBucket(fmt.Appendf(nil, "nested-%d", i))), depth-1-i, rng))
+		must.Do(s.fill(must.Get(b.CreateBucket(fmt.Appendf(nil, "nested-%d", i))), depth-1-i, rng))
 	}
 	return nil
 }
@@ -81,7 +83,7 @@ func (s boltShape) fill(b *bolt.Bucket, depth int, rng *rand.Rand) error {
 func (s boltShape) thin(b *bolt.Bucket, rng *rand.Rand) error {
 	for i := range s.keys {
 		if rng.IntN(100) < s.deletes {
-			must(b.Delete(fmt.Appendf(nil, "key-%06d", i)))
+			must.Do(b.Delete(fmt.Appendf(nil, "key-%06d", i)))
 		}
 	}
 	return nil

@@ -15,14 +15,15 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 func TestContentOfFurnishedCluster(t *testing.T) {
 	m := newMember(t)
 	m.furnish()
-	must1(m.Lessor.Grant(0x7fff_0000_0000_0001, 3600))
-	must1(m.Lessor.Grant(5, 15))
+	must.Get(m.Lessor.Grant(0x7fff_0000_0000_0001, 3600))
+	must.Get(m.Lessor.Grant(5, 15))
 	m.KV.Put([]byte("/registry/leases/a"), nil, 5)
 	m.put("/registry/leases/a", []byte("{}"))
 	m.Compact(2)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -27,7 +28,7 @@ func smallSnapshot(t testing.TB) []byte {
 	}
 	m.put(h.key(3), kubeValue(h.rng, 5000))
 	m.Compact(m.revision() / 3)
-	must(m.Backend.Defrag())
+	must.Do(m.Backend.Defrag())
 	m.Delete(h.key(7))
 	m.Delete(h.key(8))
 	return m.Snapshot()

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -18,7 +19,7 @@ func saveSnapshot(dir string) (path string) {
 	m.put("/registry/secrets/default/c", []byte("k8s:enc:aescbc:v1:key1:..."))
 	m.Delete("/registry/pods/default/b")
 	path = filepath.Join(dir, "snapshot.db")
-	must(os.WriteFile(path, m.Snapshot(), 0o600))
+	must.Do(os.WriteFile(path, m.Snapshot(), 0o600))
 	return path
 }
 

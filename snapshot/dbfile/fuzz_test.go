@@ -12,19 +12,20 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // repage copies a db with the smallest page size, so that a fuzzer finds much structure in few bytes.
 func repage(t testing.TB, snap []byte, noFreelist bool) []byte {
-	from := must1(bolt.Open(writeFile(t, dbtest.Unseal(snap)), 0o600, &bolt.Options{ReadOnly: true}))
+	from := must.Get(bolt.Open(writeFile(t, dbtest.Unseal(snap)), 0o600, &bolt.Options{ReadOnly: true}))
 	defer from.Close()
 	path := filepath.Join(t.TempDir(), "db")
-	to := must1(bolt.Open(path, 0o600, &bolt.Options{PageSize: 1024, NoFreelistSync: noFreelist, NoSync: true}))
+	to := must.Get(bolt.Open(path, 0o600, &bolt.Options{PageSize: 1024, NoFreelistSync: noFreelist, NoSync: true}))
 	defer to.Close()
-	must(bolt.Compact(to, from, 1<<20))
+	must.Do(bolt.Compact(to, from, 1<<20))
 	var b bytes.Buffer
-	must(to.View(func(tx *bolt.Tx) error {
+	must.Do(to.View(func(tx *bolt.Tx) error {
 		_, err := tx.WriteTo(&b)
 		return err
 	}))
@@ -151,8 +152,8 @@ func examine(t *testing.T, db []byte) {
 
 func FuzzParseRecord(f *testing.F) {
 	put := &mvccpb.KeyValue{Key: []byte("k"), Value: []byte("value"), CreateRevision: 3, ModRevision: 5, Version: 2, Lease: 9}
-	f.Add(revisionKey(5, 0, false), must1(proto.Marshal(put)))
-	f.Add(revisionKey(5, 1, true), must1(proto.Marshal(&mvccpb.KeyValue{Key: []byte("k")})))
+	f.Add(revisionKey(5, 0, false), must.Get(proto.Marshal(put)))
+	f.Add(revisionKey(5, 1, true), must.Get(proto.Marshal(&mvccpb.KeyValue{Key: []byte("k")})))
 	f.Add(revisionKey(7, 0, false), []byte{})
 	f.Add([]byte("7"), []byte("\x0a\xff\xff\xff\xff\x0f"))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
@@ -173,7 +174,7 @@ func FuzzParseRecord(f *testing.F) {
 		if !bytes.Equal(key, revisionKey(r.Main, r.Sub, r.Tombstone)) {
 			t.Errorf("key %x was read as %d.%d, tombstone %v", key, r.Main, r.Sub, r.Tombstone)
 		}
-		again, err := dbfile.ParseRecord(key, must1(proto.Marshal(&kv)))
+		again, err := dbfile.ParseRecord(key, must.Get(proto.Marshal(&kv)))
 		if err != nil || !sameFields(again, &kv) {
 			t.Errorf("written again: %+v, %v", again, err)
 		}

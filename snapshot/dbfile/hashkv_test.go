@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -34,7 +35,7 @@ func (n *tally) agreesWithLive(t *testing.T, live *member, snap []byte, revision
 			n.compacted++
 			continue
 		}
-		must(err)
+		must.Do(err)
 		got, err := f.HashKV(t.Context(), rev, want.CompactRevision)
 		if max(want.CompactRevision, 0) < r.CompactRevision || rev > max(r.Revision, 1) {
 			n.older++
@@ -146,7 +147,7 @@ func TestHashKVAfterRevisionBump(t *testing.T) {
 		m := newMember(t)
 		newHistory(m, seeded(seed)).live(100)
 		path := restoreWithBump(t, m.Snapshot(), 1000)
-		restored := must1(os.ReadFile(path))
+		restored := must.Get(os.ReadFile(path))
 		bumped := inspect(t, restored).Revision
 
 		served := openMember(t, path)
@@ -175,7 +176,7 @@ func TestHashKVWithNothingAlive(t *testing.T) {
 			r := inspect(t, snap)
 			compare := func(live *member) mvcc.KeyValueHash {
 				want, _, err := live.KV.HashStorage().HashByRev(gone)
-				must(err)
+				must.Do(err)
 				got, err := open(t, snap).HashKV(t.Context(), gone, want.CompactRevision)
 				switch {
 				case errors.Is(err, dbfile.ErrNotComparable) && want.CompactRevision > 0:
@@ -224,7 +225,7 @@ func TestHashKVWhereNewestRevisionIsCompacted(t *testing.T) {
 	}
 	live := openMember(t, writeFile(t, dbtest.Unseal(snap)))
 	want, now, err := live.KV.HashStorage().HashByRev(0)
-	must(err)
+	must.Do(err)
 	got, err := open(t, snap).HashKV(t.Context(), now, want.CompactRevision)
 	if err != nil || got != want.Hash || now != 4 {
 		t.Errorf("HashKV(%d, %d) is %08x, %v; the member says %08x", now, want.CompactRevision, got, err, want.Hash)

@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/lease"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // history writes to a member as Kubernetes does.
@@ -50,7 +52,7 @@ func (h *history) live(steps int) {
 		case n < 99:
 			h.KV.Commit()
 		default:
-			must(h.Backend.Defrag())
+			must.Do(h.Backend.Defrag())
 		}
 	}
 	h.applied()
@@ -76,7 +78,7 @@ func (h *history) write(n int) {
 
 func (h *history) grant() {
 	id := lease.LeaseID(h.rng.Int64N(1<<62) + 1)
-	must1(h.Lessor.Grant(id, 3600+h.rng.Int64N(3600)))
+	must.Get(h.Lessor.Grant(id, 3600+h.rng.Int64N(3600)))
 	h.leases = append(h.leases, id)
 }
 

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -185,7 +186,7 @@ func TestPageRunIsBounded(t *testing.T) {
 	} {
 		put32(head[3*4096+12:], c.overflow)
 		f, err := dbfile.Open(sparse{head}, size)
-		must(err)
+		must.Do(err)
 		_, err = f.Inspect(t.Context())
 		isAt(t, err, 3, c.want)
 	}

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -88,7 +89,7 @@ func TestForEachRecordIsTheHistory(t *testing.T) {
 	var tombstones, subs int
 	err := open(t, m.Snapshot()).ForEachRecord(t.Context(), half, func(r dbfile.Record) error {
 		var kv mvccpb.KeyValue
-		must(proto.Unmarshal([]byte(want[0].value), &kv))
+		must.Do(proto.Unmarshal([]byte(want[0].value), &kv))
 		rev := mvcc.BytesToRev([]byte(want[0].key))
 		if r.Main != rev.Main || r.Sub != rev.Sub || r.Tombstone != mvcc.IsTombstone([]byte(want[0].key)) {
 			t.Errorf("record at %d.%d, tombstone %v; want %+v", r.Main, r.Sub, r.Tombstone, rev)
@@ -144,7 +145,7 @@ func TestForEachLiveIsTheKeySpace(t *testing.T) {
 		rev := h.compactable(t)
 		interrupted, _ := interruptCompaction(t, m.Snapshot(), rev, 0.5)
 		for _, snap := range [][]byte{m.Snapshot(), interrupted} {
-			all := must1(m.KV.Range(t.Context(), []byte{0}, []byte{}, mvcc.RangeOptions{}))
+			all := must.Get(m.KV.Range(t.Context(), []byte{0}, []byte{}, mvcc.RangeOptions{}))
 			want := make(map[string]*mvccpb.KeyValue)
 			for _, kv := range all.KVs {
 				want[string(kv.Key)] = kv
@@ -170,7 +171,7 @@ func TestForEachLiveIsTheKeySpace(t *testing.T) {
 func TestForEachLiveVisitsTheBumpMarker(t *testing.T) {
 	m := newMember(t)
 	m.put("/registry/pods/default/a", []byte("x"))
-	db := must1(os.ReadFile(restoreWithBump(t, m.Snapshot(), 1000)))
+	db := must.Get(os.ReadFile(restoreWithBump(t, m.Snapshot(), 1000)))
 	var keys []string
 	err := open(t, db).ForEachLive(t.Context(), func(r dbfile.Record) error {
 		keys = append(keys, fmt.Sprintf("%d %s", r.Main, r.Key))

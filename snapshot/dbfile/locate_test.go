@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -33,14 +34,14 @@ func TestLocateRecords(t *testing.T) {
 	pageSize := inspect(t, snap).PageSize
 	for _, from := range []int64{0, last / 2, last - 20, last} {
 		needed := &noting{bytes.NewReader(snap), make(map[int64]bool), pageSize}
-		db := must1(dbfile.Open(needed, int64(len(snap))))
-		must(db.LocateRecords(t.Context(), from, func(offset int64) { needed.pages[offset] = true }))
+		db := must.Get(dbfile.Open(needed, int64(len(snap))))
+		must.Do(db.LocateRecords(t.Context(), from, func(offset int64) { needed.pages[offset] = true }))
 		part := make([]byte, len(snap))
 		for offset := range needed.pages {
 			copy(part[offset:offset+pageSize], snap[offset:])
 		}
 		records := int64(0)
-		must(open(t, part).ForEachRecord(t.Context(), from, func(dbfile.Record) error { records++; return nil }))
+		must.Do(open(t, part).ForEachRecord(t.Context(), from, func(dbfile.Record) error { records++; return nil }))
 		if want := last - max(from, 2) + 1; records != want || int64(len(needed.pages)) > 20+records/5 {
 			t.Errorf("from %d: %d records in %d pages, want %d", from, records, len(needed.pages), want)
 		}

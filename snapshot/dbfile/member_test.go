@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -41,7 +42,7 @@ func startMember(path string) *member {
 func (m *member) stop() []byte {
 	m.Settle()
 	m.Close()
-	return must1(os.ReadFile(m.Path))
+	return must.Get(os.ReadFile(m.Path))
 }
 
 func (m *member) put(key string, value []byte) int64 {
@@ -66,7 +67,7 @@ func interruptCompaction(t testing.TB, snap []byte, rev int64, share float64) ([
 
 	interrupted := alter(t, snap, func(tx backend.UnsafeReadWriter) {
 		var doomed [][]byte
-		must(tx.UnsafeForEach(schema.Key, func(k, _ []byte) error {
+		must.Do(tx.UnsafeForEach(schema.Key, func(k, _ []byte) error {
 			if !kept[string(k)] {
 				doomed = append(doomed, bytes.Clone(k))
 			}
@@ -94,7 +95,7 @@ func pairsOf(be backend.Backend, bucket backend.Bucket) []pair {
 	tx.RLock()
 	defer tx.RUnlock()
 	var pairs []pair
-	must(tx.UnsafeForEach(bucket, func(k, v []byte) error {
+	must.Do(tx.UnsafeForEach(bucket, func(k, v []byte) error {
 		pairs = append(pairs, pair{string(k), string(v)})
 		return nil
 	}))
@@ -105,7 +106,7 @@ func pairsOf(be backend.Backend, bucket backend.Bucket) []pair {
 // with the revision raised by bump and everything before marked compacted.
 func restoreWithBump(t testing.TB, snap []byte, bump uint64) string {
 	dir := filepath.Join(t.TempDir(), "restored")
-	must(snapshot.NewV3(nop).Restore(snapshot.RestoreConfig{
+	must.Do(snapshot.NewV3(nop).Restore(snapshot.RestoreConfig{
 		SnapshotPath:        writeFile(t, snap),
 		Name:                "m1",
 		OutputDataDir:       dir,
@@ -120,7 +121,7 @@ func restoreWithBump(t testing.TB, snap []byte, bump uint64) string {
 
 func writeFile(t testing.TB, content []byte) string {
 	path := filepath.Join(t.TempDir(), "db")
-	must(os.WriteFile(path, content, 0o600))
+	must.Do(os.WriteFile(path, content, 0o600))
 	return path
 }
 
@@ -143,14 +144,3 @@ func inspect(t testing.TB, content []byte) *dbfile.Report {
 }
 
 func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 20)) }
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must1[T any](v T, err error) T {
-	must(err)
-	return v
-}

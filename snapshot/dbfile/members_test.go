@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -31,7 +32,7 @@ func TestMembersAreCorrectedByRaft(t *testing.T) {
 		"a restore with new ids":        {`{"voters":[7,8,9]}`, voter, list{first, voter}, nil},
 		"a restore that added a member": {`{"voters":[1]}`, voter, list{first, voter}, nil},
 	} {
-		got := must1(withMembers(t, c.raft, first, c.second).Content(t.Context()))
+		got := must.Get(withMembers(t, c.raft, first, c.second).Content(t.Context()))
 		if diff := cmp.Diff([]list{c.want, c.stale}, []list{got.Members, got.StaleMembers}); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
@@ -49,7 +50,7 @@ func withMembers(t *testing.T, raft string, members ...dbfile.Member) *dbfile.Fi
 	tx.LockOutsideApply()
 	tx.UnsafeCreateBucket(schema.Members)
 	for _, member := range members {
-		tx.UnsafePut(schema.Members, fmt.Appendf(nil, "%x", member.ID), must1(json.Marshal(member)))
+		tx.UnsafePut(schema.Members, fmt.Appendf(nil, "%x", member.ID), must.Get(json.Marshal(member)))
 	}
 	if raft != "" {
 		tx.UnsafePut(schema.Meta, schema.MetaConfStateName, []byte(raft))

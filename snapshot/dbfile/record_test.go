@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -48,7 +49,7 @@ func TestParseRecordReadsWhatEtcdWrites(t *testing.T) {
 		{"marker of a revision bump", 1_000_000_006, 0, false, &mvccpb.KeyValue{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r, err := dbfile.ParseRecord(revisionKey(c.main, c.sub, c.tombstone), must1(proto.Marshal(c.kv)))
+			r, err := dbfile.ParseRecord(revisionKey(c.main, c.sub, c.tombstone), must.Get(proto.Marshal(c.kv)))
 			if err != nil || r.Main != c.main || r.Sub != c.sub || r.Tombstone != c.tombstone || !sameFields(r, c.kv) {
 				t.Errorf("got %d.%d, tombstone %v, of %.40q: %v", r.Main, r.Sub, r.Tombstone, r.Key, err)
 			}
@@ -58,13 +59,13 @@ func TestParseRecordReadsWhatEtcdWrites(t *testing.T) {
 
 func TestParseRecordRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 	good := &mvccpb.KeyValue{Key: []byte("k"), Value: []byte("v"), CreateRevision: 3, ModRevision: 5, Version: 2}
-	value := must1(proto.Marshal(good))
+	value := must.Get(proto.Marshal(good))
 	with := func(change func(kv *mvccpb.KeyValue)) []byte {
 		kv := proto.Clone(good).(*mvccpb.KeyValue)
 		change(kv)
-		return must1(proto.Marshal(kv))
+		return must.Get(proto.Marshal(kv))
 	}
-	bare := must1(proto.Marshal(&mvccpb.KeyValue{Key: []byte("k")}))
+	bare := must.Get(proto.Marshal(&mvccpb.KeyValue{Key: []byte("k")}))
 	key, tombstone := revisionKey(5, 0, false), revisionKey(5, 0, true)
 	replaced := func(key []byte, at int, b byte) []byte {
 		key = bytes.Clone(key)
@@ -86,9 +87,9 @@ func TestParseRecordRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 		{"another revision's value", revisionKey(6, 0, false), value, "at revision 6.0 carries another modification revision"},
 		{"no value", tombstone, nil, "at revision 5.0 has no key"},
 		{"no key in the value", key, with(func(kv *mvccpb.KeyValue) { kv.Key = nil }), "has no key"},
-		{"marker with a value", key, must1(proto.Marshal(&mvccpb.KeyValue{Value: []byte("v")})), "has no key"},
-		{"marker with a lease", key, must1(proto.Marshal(&mvccpb.KeyValue{Lease: 1})), "has no key"},
-		{"marker with a version", key, must1(proto.Marshal(&mvccpb.KeyValue{Version: 1, CreateRevision: 1})), "has no key"},
+		{"marker with a value", key, must.Get(proto.Marshal(&mvccpb.KeyValue{Value: []byte("v")})), "has no key"},
+		{"marker with a lease", key, must.Get(proto.Marshal(&mvccpb.KeyValue{Lease: 1})), "has no key"},
+		{"marker with a version", key, must.Get(proto.Marshal(&mvccpb.KeyValue{Version: 1, CreateRevision: 1})), "has no key"},
 		{"tombstone of a put", tombstone, value, "is a tombstone with a value"},
 		{"tombstone with a lease", tombstone, append(bytes.Clone(bare), 6<<3, 1), "is a tombstone with a value"},
 		{"tombstone with a version", tombstone, append(bytes.Clone(bare), 4<<3, 1), "is a tombstone with a value"},
@@ -125,7 +126,7 @@ func TestTwoRecordsAtOneRevision(t *testing.T) {
 	m.put("/registry/pods/default/a", nil)
 	snap := alterKeys(t, m.Snapshot(), pair{
 		string(revisionKey(2, 0, true)),
-		string(must1(proto.Marshal(&mvccpb.KeyValue{Key: []byte("/registry/pods/default/a")}))),
+		string(must.Get(proto.Marshal(&mvccpb.KeyValue{Key: []byte("/registry/pods/default/a")}))),
 	})
 	_, err := open(t, snap).Inspect(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "two records at revision 2.0") {
@@ -137,7 +138,7 @@ func TestMoreDeletesThanPuts(t *testing.T) {
 	m := newMember(t)
 	snap := alterKeys(t, m.Snapshot(), pair{
 		string(revisionKey(2, 0, true)),
-		string(must1(proto.Marshal(&mvccpb.KeyValue{Key: []byte("/registry/pods/default/a")}))),
+		string(must.Get(proto.Marshal(&mvccpb.KeyValue{Key: []byte("/registry/pods/default/a")}))),
 	})
 	_, err := open(t, snap).Inspect(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "the db has more key deletions than key creations") {

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -106,7 +107,7 @@ func TestStatusOfLargeValues(t *testing.T) {
 	agreesWithEtcdutl(t, m.Snapshot())
 	m.Compact(m.revision())
 	before := agreesWithEtcdutl(t, m.Snapshot())
-	must(m.Backend.Defrag())
+	must.Do(m.Backend.Defrag())
 	after := agreesWithEtcdutl(t, m.Snapshot())
 	if after.TotalSize >= before.TotalSize || after.FreePages >= before.FreePages {
 		t.Errorf("defragmentation left %d bytes and %d free pages of %d and %d",
@@ -166,7 +167,7 @@ func TestStatusAfterRevisionBump(t *testing.T) {
 	before := inspect(t, snap)
 
 	path := restoreWithBump(t, snap, 1_000_000_000)
-	restored := agreesWithEtcdutl(t, must1(os.ReadFile(path)))
+	restored := agreesWithEtcdutl(t, must.Get(os.ReadFile(path)))
 	if restored.Revision != before.Revision+1_000_000_000 || restored.CompactRevision != restored.Revision {
 		t.Errorf("revision %d, compacted at %d; was at %d", restored.Revision, restored.CompactRevision, before.Revision)
 	}
@@ -182,7 +183,7 @@ func TestStatusAfterRevisionBump(t *testing.T) {
 		t.Errorf("finished at %d with %d keys, want %d and %d", r.FinishedCompact, r.TotalKeys, restored.Revision, restored.TotalKeys)
 	}
 	served.put("/registry/pods/default/new", []byte("x"))
-	again := agreesWithEtcdutl(t, must1(os.ReadFile(restoreWithBump(t, served.Snapshot(), 500))))
+	again := agreesWithEtcdutl(t, must.Get(os.ReadFile(restoreWithBump(t, served.Snapshot(), 500))))
 	if again.Revision != restored.Revision+1+500 || again.TotalKeys != restored.TotalKeys+1 {
 		t.Errorf("second bump: revision %d with %d keys", again.Revision, again.TotalKeys)
 	}

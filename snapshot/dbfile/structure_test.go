@@ -8,6 +8,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -30,16 +31,16 @@ func TestSoundBoltFilesPass(t *testing.T) {
 
 // sameNumbers compares sizes and free pages with bbolt's.
 func sameNumbers(t *testing.T, r *dbfile.Report, path string) {
-	db := must1(bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true, PreLoadFreelist: true}))
+	db := must.Get(bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true, PreLoadFreelist: true}))
 	defer db.Close()
-	tx := must1(db.Begin(false))
-	defer func() { must(tx.Rollback()) }()
+	tx := must.Get(db.Begin(false))
+	defer func() { must.Do(tx.Rollback()) }()
 	if r.TotalSize != tx.Size() || r.PageSize != int64(db.Info().PageSize) {
 		t.Errorf("%d bytes in pages of %d, want %d in pages of %d", r.TotalSize, r.PageSize, tx.Size(), db.Info().PageSize)
 	}
 	var free int64
 	for id := range int(tx.Size()) / db.Info().PageSize {
-		if page := must1(tx.Page(id)); page != nil && page.Type == "free" {
+		if page := must.Get(tx.Page(id)); page != nil && page.Type == "free" {
 			free++
 		}
 	}
@@ -50,9 +51,9 @@ func sameNumbers(t *testing.T, r *dbfile.Report, path string) {
 
 // sameBuckets compares the content of every top-level bucket.
 func sameBuckets(t *testing.T, f *dbfile.File, path string) {
-	db := must1(bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true}))
+	db := must.Get(bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true}))
 	defer db.Close()
-	must(db.View(func(tx *bolt.Tx) error {
+	must.Do(db.View(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 			c := b.Cursor()
 			wantKey, wantValue := c.First()

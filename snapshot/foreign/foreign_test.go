@@ -24,6 +24,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/foreign"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -31,14 +32,14 @@ import (
 // newDB returns a db of bbolt with some hundred KiB, and 32 bytes after it.
 func newDB(t testing.TB) []byte {
 	path := filepath.Join(t.TempDir(), "db")
-	db := must1(bolt.Open(path, 0o600, &bolt.Options{NoSync: true}))
-	must(db.Update(func(tx *bolt.Tx) error {
+	db := must.Get(bolt.Open(path, 0o600, &bolt.Options{NoSync: true}))
+	must.Do(db.Update(func(tx *bolt.Tx) error {
 		value := make([]byte, 300_000)
 		_, _ = rand.NewChaCha8([32]byte{1}).Read(value)
-		return must1(tx.CreateBucket([]byte("key"))).Put([]byte("k"), value)
+		return must.Get(tx.CreateBucket([]byte("key"))).Put([]byte("k"), value)
 	}))
-	must(db.Close())
-	return append(must1(os.ReadFile(path)), bytes.Repeat([]byte{7}, 32)...)
+	must.Do(db.Close())
+	return append(must.Get(os.ReadFile(path)), bytes.Repeat([]byte{7}, 32)...)
 }
 
 // named is a file in an archive.
@@ -52,29 +53,29 @@ func zipped(files ...named) []byte {
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
 	for _, f := range files {
-		must1(must1(w.CreateHeader(&zip.FileHeader{Name: f.name, Method: zip.Deflate})).Write(f.content))
+		must.Get(must.Get(w.CreateHeader(&zip.FileHeader{Name: f.name, Method: zip.Deflate})).Write(f.content))
 	}
-	must(w.Close())
+	must.Do(w.Close())
 	return b.Bytes()
 }
 
 func tarred(files ...named) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
-	must(w.WriteHeader(&tar.Header{Name: "backup/", Typeflag: tar.TypeDir, Mode: 0o755}))
+	must.Do(w.WriteHeader(&tar.Header{Name: "backup/", Typeflag: tar.TypeDir, Mode: 0o755}))
 	for _, f := range files {
-		must(w.WriteHeader(&tar.Header{Name: f.name, Size: int64(len(f.content)), Mode: 0o600}))
-		must1(w.Write(f.content))
+		must.Do(w.WriteHeader(&tar.Header{Name: f.name, Size: int64(len(f.content)), Mode: 0o600}))
+		must.Get(w.Write(f.content))
 	}
-	must(w.Close())
+	must.Do(w.Close())
 	return b.Bytes()
 }
 
 func through(content []byte, open func(io.Writer) io.WriteCloser) []byte {
 	var b bytes.Buffer
 	w := open(&b)
-	must1(w.Write(content))
-	must(w.Close())
+	must.Get(w.Write(content))
+	must.Do(w.Close())
 	return b.Bytes()
 }
 
@@ -83,7 +84,7 @@ func gzipped(content []byte) []byte {
 }
 
 func zstded(content []byte) []byte {
-	return through(content, func(w io.Writer) io.WriteCloser { return must1(zstd.NewWriter(w)) })
+	return through(content, func(w io.Writer) io.WriteCloser { return must.Get(zstd.NewWriter(w)) })
 }
 
 // keys has an identity for the output of encrypted.
@@ -93,15 +94,15 @@ type keys struct {
 }
 
 func newKeys(t testing.TB) keys {
-	k := keys{must1(age.GenerateX25519Identity()), new(seal.Identities)}
+	k := keys{must.Get(age.GenerateX25519Identity()), new(seal.Identities)}
 	file := filepath.Join(t.TempDir(), "key.txt")
-	must(os.WriteFile(file, []byte(k.String()), 0o600))
-	must(k.ids.AddFile(file, nil))
+	must.Do(os.WriteFile(file, []byte(k.String()), 0o600))
+	must.Do(k.ids.AddFile(file, nil))
 	return k
 }
 
 func (k keys) encrypted(content []byte) []byte {
-	return through(content, func(w io.Writer) io.WriteCloser { return must1(age.Encrypt(w, k.Recipient())) })
+	return through(content, func(w io.Writer) io.WriteCloser { return must.Get(age.Encrypt(w, k.Recipient())) })
 }
 
 func unpack(file []byte, ids *seal.Identities) ([]byte, error) {
@@ -152,7 +153,7 @@ func saysPages(db []byte, pages uint64) []byte {
 	meta := db[16:] // after the page header; see dbfile
 	binary.LittleEndian.PutUint64(meta[40:], pages)
 	sum := fnv.New64a()
-	must1(sum.Write(meta[:56]))
+	must.Get(sum.Write(meta[:56]))
 	binary.LittleEndian.PutUint64(meta[56:], sum.Sum64())
 	return db
 }
@@ -252,23 +253,12 @@ func TestMemoryOfUnpackingIsBounded(t *testing.T) {
 	for name, file := range map[string][]byte{"zip": zipped(named{"s.db", db}), "gzip": gzipped(db), "zstd": zstded(db), "tar.gz": gzipped(tarred(named{"s.db", db}))} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		must(foreign.Unpack(t.Context(), bytes.NewReader(file), int64(len(file)), nil, io.Discard))
+		must.Do(foreign.Unpack(t.Context(), bytes.NewReader(file), int64(len(file)), nil, io.Discard))
 		runtime.ReadMemStats(&after)
 		if got := after.TotalAlloc - before.TotalAlloc; got > 24<<20 {
 			t.Errorf("%s: %d MiB for %d MiB", name, got>>20, len(db)>>20)
 		}
 	}
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must1[T any](v T, err error) T {
-	must(err)
-	return v
 }
 
 // An archive of a data directory has writes that its db lacks.

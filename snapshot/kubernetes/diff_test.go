@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -38,7 +39,8 @@ func TestDiff(t *testing.T) {
 	s.put("secrets/shop/sealed", "k8s:enc:aescbc:v1:key1:two")
 
 	got := ""
-	must(t, kubernetes.Diff(t.Context(), before, s.db(), kubernetes.DiffOptions{Prefix: objects.DefaultPrefix, Decrypter: new(kubernetes.Decrypter)}, func(d kubernetes.Difference) error {
+	options := kubernetes.DiffOptions{Prefix: objects.DefaultPrefix, Decrypter: new(kubernetes.Decrypter)}
+	expect.NoError(t, kubernetes.Diff(t.Context(), before, s.db(), options, func(d kubernetes.Difference) error {
 		line, err := json.Marshal(d)
 		got += string(line) + "\n"
 		return err

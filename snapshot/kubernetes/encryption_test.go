@@ -9,6 +9,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
@@ -58,7 +59,7 @@ func TestSavedEncryptionConfig(t *testing.T) {
 		"without secret": {change("secret: ", "# "), `key "key1" of aescbc`},
 		"another key":    {change("key1", "key2"), "which is missing from " + file},
 	} {
-		must(t, os.WriteFile(file, []byte(test.content), 0o600))
+		expect.NoError(t, os.WriteFile(file, []byte(test.content), 0o600))
 		decrypter, err := kubernetes.ReadEncryptionConfig(file)
 		plain := []byte(nil)
 		if err == nil {

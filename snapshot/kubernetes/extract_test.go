@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -42,9 +43,9 @@ func (s *store) put(key string, object any) int64 {
 		var b bytes.Buffer
 		o := object.(runtime.Object)
 		kinds, _, err := scheme.Scheme.ObjectKinds(o)
-		must(s.t, err)
+		expect.NoError(s.t, err)
 		o.GetObjectKind().SetGroupVersionKind(kinds[0])
-		must(s.t, protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Encode(o, &b))
+		expect.NoError(s.t, protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Encode(o, &b))
 		value = b.String()
 	}
 	return s.Put("/registry/"+key, value)
@@ -57,7 +58,7 @@ func (s *store) db() *dbfile.File {
 	s.t.Helper()
 	snapshot := s.Snapshot()
 	db, err := dbfile.Open(bytes.NewReader(snapshot), int64(len(snapshot)))
-	must(s.t, err)
+	expect.NoError(s.t, err)
 	return db
 }
 
@@ -66,7 +67,7 @@ func (s *store) extract(argument, namespace string, o kubernetes.ExtractOptions)
 	s.t.Helper()
 	db := s.db()
 	selector, err := objects.NewSelector(argument, namespace)
-	must(s.t, err)
+	expect.NoError(s.t, err)
 	o.Prefix, o.Selector = objects.DefaultPrefix, selector
 	if o.Revision == 0 {
 		o.Revision = s.KV.Rev()
@@ -79,15 +80,8 @@ func (s *store) extract(argument, namespace string, o kubernetes.ExtractOptions)
 		manifests = append(manifests, string(m))
 		return nil
 	})
-	must(s.t, err)
+	expect.NoError(s.t, err)
 	return manifests, result
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func meta(name string) metav1.ObjectMeta {
@@ -245,7 +239,7 @@ type storageKey struct{ provider, name, secret string }
 
 func (k storageKey) seal(t *testing.T, key, value string) string {
 	block, err := aes.NewCipher([]byte(k.secret))
-	must(t, err)
+	expect.NoError(t, err)
 	nonce := bytes.Repeat([]byte{7}, 24)
 	sealed := ""
 	switch k.provider {
@@ -256,7 +250,7 @@ func (k storageKey) seal(t *testing.T, key, value string) string {
 		sealed = string(nonce[:16]) + string(padded)
 	case "aesgcm":
 		gcm, err := cipher.NewGCM(block)
-		must(t, err)
+		expect.NoError(t, err)
 		sealed = string(gcm.Seal(nonce[:12], nonce[:12], []byte(value), []byte("/registry/"+key)))
 	case "secretbox":
 		secret := [32]byte([]byte(k.secret))
@@ -267,9 +261,9 @@ func (k storageKey) seal(t *testing.T, key, value string) string {
 
 func TestEncryptedAtRest(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "encryption.yaml")
-	must(t, os.WriteFile(file, []byte(encryption), 0o600))
+	expect.NoError(t, os.WriteFile(file, []byte(encryption), 0o600))
 	decrypter, err := kubernetes.ReadEncryptionConfig(file)
-	must(t, err)
+	expect.NoError(t, err)
 	s := newStore(t)
 	plain := `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"password"},"data":{"password":"c2VjcmV0"}}`
 	for _, provider := range []string{"aescbc", "aesgcm", "secretbox"} {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -23,9 +24,9 @@ func TestInspect(t *testing.T) {
 	s.put("", "not Kubernetes")
 	db := s.db()
 	report, err := db.Inspect(t.Context())
-	must(t, err)
+	expect.NoError(t, err)
 	usage, err := kubernetes.Inspect(t.Context(), db, report, objects.DefaultPrefix)
-	must(t, err)
+	expect.NoError(t, err)
 
 	if first := usage.Types[0]; first.Type != "secrets" || first.Namespace != "shop" || first.Objects != 1 || first.Bytes < large || first.Bytes > large+100 {
 		t.Errorf("the largest share is %+v", first)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
@@ -35,7 +36,7 @@ func configOf(keys ...storageKey) []byte {
 
 func (s *store) tryKeys(files map[string][]byte) []kubernetes.KeyUse {
 	uses, err := kubernetes.TryKeys(s.t.Context(), s.db(), files)
-	must(s.t, err)
+	expect.NoError(s.t, err)
 	return uses
 }
 
@@ -105,9 +106,9 @@ func TestKeysInUseAgreeWithExtract(t *testing.T) {
 			if diff := cmp.Diff(expectedUses(live, kept), got); diff != "" {
 				t.Errorf("keys in use (-want +got):\n%s", diff)
 			}
-			must(t, os.WriteFile(file, configOf(kept...), 0o600))
+			expect.NoError(t, os.WriteFile(file, configOf(kept...), 0o600))
 			decrypter, err := kubernetes.ReadEncryptionConfig(file)
-			must(t, err)
+			expect.NoError(t, err)
 			for _, use := range s.tryKeys(map[string][]byte{"/all": all}) {
 				if lacks := decrypter.Keyring().Lacks(use); lacks != (got[use.Name].Unread > 0) {
 					t.Errorf("the keyring lacks %+v: %t", use, lacks)
@@ -139,11 +140,11 @@ func TestTokenOpensTheKeyOfK3s(t *testing.T) {
 	s, key := newStore(t), storageKey{"aescbc", "aescbckey", "0123456789abcdef"}
 	s.put("secrets/shop/password", key.seal(t, "", storedObject))
 	derived, err := pbkdf2.Key(sha1.New, "pass:word", []byte("5a17"), 4096, 32)
-	must(t, err)
+	expect.NoError(t, err)
 	block, err := aes.NewCipher(derived)
-	must(t, err)
+	expect.NoError(t, err)
 	gcm, err := cipher.NewGCMWithRandomNonce(block)
-	must(t, err)
+	expect.NoError(t, err)
 	encode, sum := base64.StdEncoding.EncodeToString, sha256.Sum256([]byte("pass:word"))
 	data := fmt.Appendf(nil, `{"EncryptionConfig": {"Timestamp": "2026-04-16T12:29:38Z", "Content": %q}}`, encode(configOf(key)))
 	s.Put("/bootstrap/"+hex.EncodeToString(sum[:])[:12], "5a17:"+encode(gcm.Seal(nil, nil, data, nil)))
@@ -161,14 +162,14 @@ func TestPlainSecretsNeedIdentity(t *testing.T) {
 	s.put("secrets/shop/new", key.seal(t, "", storedObject))
 	s.put("configmaps/shop/prices", storedObject)
 	use, err := kubernetes.PlainSecrets(t.Context(), s.db(), "/registry/")
-	must(t, err)
+	expect.NoError(t, err)
 	strict := string(configOf(key))
 	for config, lacks := range map[string]bool{
 		strict: true, strict + "  - identity: {}": false, strings.ReplaceAll(strict, "*.*", "pods"): false,
 	} {
-		must(t, os.WriteFile(file, []byte(config), 0o600))
+		expect.NoError(t, os.WriteFile(file, []byte(config), 0o600))
 		d, err := kubernetes.ReadEncryptionConfig(file)
-		must(t, err)
+		expect.NoError(t, err)
 		if use.Objects != 1 || d.Keyring().Lacks(use) != lacks {
 			t.Errorf("%+v with %s", use, config)
 		}

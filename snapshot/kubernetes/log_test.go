@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -35,7 +36,7 @@ func (s *store) log(o kubernetes.LogOptions) string {
 		return nil
 	})
 	_, err := log.AddDB(s.t.Context(), s.db(), math.MaxInt64)
-	must(s.t, errors.Join(err, log.Flush()))
+	expect.NoError(s.t, errors.Join(err, log.Flush()))
 	return lines
 }
 

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -39,7 +40,7 @@ func TestMemoryOfManyObjects(t *testing.T) {
 	written.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "helm", Time: &written.CreationTimestamp}}
 	s.put("configmaps/shop/settings", &corev1.ConfigMap{ObjectMeta: written})
 	value, err := s.KV.Range(t.Context(), []byte("/registry/configmaps/shop/settings"), nil, mvcc.RangeOptions{})
-	must(t, err)
+	expect.NoError(t, err)
 	for i := range many {
 		s.put(fmt.Sprintf("configmaps/shop/settings-of-a-program-%d", i), string(value.KVs[0].Value))
 	}

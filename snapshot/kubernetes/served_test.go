@@ -10,6 +10,7 @@ import (
 	networkingv1beta1 "k8s.io/api/networking/v1beta1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -140,7 +141,7 @@ func TestAnotherVersionIsNoDifference(t *testing.T) {
 		DefaultBackend: &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "web", Port: networkingv1.ServiceBackendPort{Number: 80}}},
 	}})
 	o := kubernetes.DiffOptions{Prefix: objects.DefaultPrefix, Decrypter: new(kubernetes.Decrypter)}
-	must(t, kubernetes.Diff(t.Context(), before.db(), after.db(), o, func(d kubernetes.Difference) error {
+	expect.NoError(t, kubernetes.Diff(t.Context(), before.db(), after.db(), o, func(d kubernetes.Difference) error {
 		t.Errorf("%+v", d)
 		return nil
 	}))

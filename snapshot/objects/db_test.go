@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -21,15 +22,8 @@ import (
 func open(t testing.TB, m *dbtest.DB) *dbfile.File {
 	snapshot := m.Snapshot()
 	db, err := dbfile.Open(bytes.NewReader(snapshot), int64(len(snapshot)))
-	must(t, err)
+	expect.NoError(t, err)
 	return db
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // At every revision that a snapshot has, the counts are those of the keys that etcd had then.
@@ -66,7 +60,7 @@ func TestCountAtEveryRevision(t *testing.T) {
 	db := open(t, m)
 	for revision := compacted; revision <= m.KV.Rev(); revision++ {
 		counts, err := objects.Count(t.Context(), db, "/registry", revision)
-		must(t, err)
+		expect.NoError(t, err)
 		got := map[string]int{}
 		for id, n := range counts {
 			got[id.Resource+"/"+id.Namespace] = n
@@ -76,7 +70,7 @@ func TestCountAtEveryRevision(t *testing.T) {
 		}
 	}
 	newest, err := objects.Count(t.Context(), db, "/registry", 0)
-	must(t, err)
+	expect.NoError(t, err)
 	if len(newest) != len(want[m.KV.Rev()]) {
 		t.Errorf("the newest revision has %v", newest)
 	}
@@ -90,9 +84,9 @@ func TestCountAtEveryRevision(t *testing.T) {
 func leaseAt(t testing.TB, at time.Time) string {
 	l := coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: at}}}
 	raw, err := l.Marshal()
-	must(t, err)
+	expect.NoError(t, err)
 	value, err := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"}, Raw: raw}).Marshal()
-	must(t, err)
+	expect.NoError(t, err)
 	return "k8s\x00" + string(value)
 }
 
@@ -118,7 +112,7 @@ func TestTimesComeFromLeases(t *testing.T) {
 		}
 	}
 	timeline, err := objects.ReadTimeline(t.Context(), open(t, m), nil)
-	must(t, err)
+	expect.NoError(t, err)
 	for revision, at := range written {
 		if at.Sub(start) > 110*time.Second {
 			continue // after the last lease but one, the wrong clock cannot be recognized

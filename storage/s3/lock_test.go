@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -219,13 +220,13 @@ func TestVersionsAcrossPages(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "d"} {
 		for size := range 5 {
 			_, err := server.Client().PutObject(t.Context(), &sdk.PutObjectInput{Bucket: new("locked"), Key: new("prefix/" + key), Body: bytes.NewReader(make([]byte, size+1))})
-			must(err)
-			must(s.Delete(t.Context(), key))
+			must.Do(err)
+			must.Do(s.Delete(t.Context(), key))
 		}
 	}
 	var got []string
 	for all, err := range s.(storage.Versioner).Versions(t.Context(), "", "a") {
-		must(err)
+		must.Do(err)
 		if newest := all[len(all)-1]; newest.Key != "a" {
 			got = append(got, fmt.Sprint(newest.Key, len(all), all[0].Size, newest.Deleted))
 		}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -13,18 +14,12 @@ import (
 // does not respond. It also runs this binary as a racer.
 func TestMain(m *testing.M) {
 	if u, ok := os.LookupEnv(racerURL); ok {
-		must(race(u))
+		must.Do(race(u))
 		return
 	}
 	s3test.Setenv()
 	flag.Parse()
-	must(flag.Set("test.parallel", "24"))
+	must.Do(flag.Set("test.parallel", "24"))
 	need.TimeForLongTests()
 	m.Run()
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
 }

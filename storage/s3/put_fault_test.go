@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -215,7 +216,7 @@ func TestFeaturesAreLearntFromRefusalsOnly(t *testing.T) {
 		logging := opener
 		logging.Log = slog.New(slog.NewTextHandler(&log, nil))
 		s, err := logging.Open(t.Context(), proxy.URL(bucket, newPrefix()), true)
-		must(err)
+		must.Do(err)
 		for i := range 3 {
 			_ = s.Put(t.Context(), fmt.Sprint(i), strings.NewReader("early"))
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -29,8 +30,8 @@ func TestServerEndsWithItsProcess(t *testing.T) {
 	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), killed+"=1", "TMPDIR="+t.TempDir())
 	stdout, err := child.StdoutPipe()
-	must(err)
-	must(child.Start())
+	must.Do(err)
+	must.Do(child.Start())
 	endpoint, err := bufio.NewReader(stdout).ReadString('\n')
 	_ = child.Process.Kill()
 	_ = child.Wait()

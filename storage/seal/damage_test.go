@@ -13,6 +13,7 @@ import (
 	seekable "github.com/SaveTheRbtz/zstd-seekable-format-go/pkg"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -142,10 +143,10 @@ func TestDamageBetweenFramesIsRefused(t *testing.T) {
 	packed := slices.Concat(filling, make([]byte, chunk-len(table)-8), table, all[".zst"].sealed(t, plains["text"]))
 	var stored bytes.Buffer
 	w, err := age.Encrypt(&stored, all[".zst.age"].identity.(*age.X25519Identity).Recipient())
-	must(t, err)
+	expect.NoError(t, err)
 	_, err = w.Write(packed)
-	must(t, err)
-	must(t, w.Close())
+	expect.NoError(t, err)
+	expect.NoError(t, w.Close())
 
 	whole := stored.Bytes()
 	if is, err := io.ReadAll(all[".zst.age"].open(t, bytes.NewReader(whole))); err != nil || !bytes.Equal(is, plains["text"]) {

@@ -17,6 +17,7 @@ import (
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -35,7 +36,7 @@ func TestWithoutAnIdentity(t *testing.T) {
 	stored := to(t, recipients(t, pairs["native"].recipient))
 	for _, ids := range []*seal.Identities{nil, {}, identities(t, pairs["ssh-rsa"].identity+"\n"), identities(t, pairs["post-quantum"].identity)} {
 		o, err := seal.Open(strings.NewReader(string(stored)), seal.Format{Compression: seal.Zstd, Encrypted: true}, ids)
-		must(t, err)
+		expect.NoError(t, err)
 		defer o.Close()
 		for range 2 {
 			n, err := io.Copy(io.Discard, o)
@@ -77,7 +78,7 @@ func TestFilesOfIdentities(t *testing.T) {
 		}
 	}
 	ids := identities(t, pairs["ssh-ed25519"].identity)
-	must(t, ids.AddFile(keyFile(t, native.identity), nil))
+	expect.NoError(t, ids.AddFile(keyFile(t, native.identity), nil))
 	if ids.Len() != 2 {
 		t.Errorf("%d identities from two files", ids.Len())
 	}
@@ -91,7 +92,7 @@ func TestModeOfAnIdentityFileIsNotJudged(t *testing.T) {
 	rounds.FullOnly(t)
 	pair := keyPairs(t)["native"]
 	name := keyFile(t, pair.identity)
-	must(t, os.Chmod(name, 0o644))
+	expect.NoError(t, os.Chmod(name, 0o644))
 	if err := new(seal.Identities).AddFile(name, nil); err != nil {
 		t.Error(err)
 	}
@@ -110,10 +111,10 @@ func lockedFiles(t *testing.T) map[string]locked {
 		"age, armored": {keyFile(t, "\n"+encrypted(t, "# two\n"+pairs["post-quantum"].identity+native.identity, "correct horse", true)+"\n"), native.recipient},
 	}
 	block, err := ssh.MarshalPrivateKeyWithPassphrase(pairs["ssh-ed25519"].key, "a comment", []byte("correct horse"))
-	must(t, err)
+	expect.NoError(t, err)
 	all["ssh"] = locked{keyFile(t, string(pem.EncodeToMemory(block))), pairs["ssh-ed25519"].recipient}
 	old := keyFile(t, oldPEM(t, pairs["ssh-rsa"].key.(*rsa.PrivateKey)))
-	must(t, os.WriteFile(old+".pub", []byte(pairs["ssh-rsa"].recipient), 0o600))
+	expect.NoError(t, os.WriteFile(old+".pub", []byte(pairs["ssh-rsa"].recipient), 0o600))
 	all["old PEM"] = locked{old, pairs["ssh-rsa"].recipient}
 	return all
 }
@@ -123,7 +124,7 @@ func oldPEM(t *testing.T, key *rsa.PrivateKey) string {
 	t.Helper()
 	der := x509.MarshalPKCS1PrivateKey(key)
 	block, err := x509.EncryptPEMBlock(rand.Reader, "RSA PRIVATE KEY", der, []byte("correct horse"), x509.PEMCipherAES128) //nolint:staticcheck // such files still exist
-	must(t, err)
+	expect.NoError(t, err)
 	return string(pem.EncodeToMemory(block))
 }
 
@@ -144,7 +145,7 @@ func TestPassphraseIsAskedForOnce(t *testing.T) {
 	for kind, l := range lockedFiles(t) {
 		p := &person{answer: "correct horse"}
 		ids := new(seal.Identities)
-		must(t, ids.AddFile(l.file, p.passphrase))
+		expect.NoError(t, ids.AddFile(l.file, p.passphrase))
 		if len(p.asked) > 0 {
 			t.Errorf("%s: asked %q before an object was opened", kind, p.asked)
 		}
@@ -165,17 +166,17 @@ func TestPassphraseIsAskedForOnce(t *testing.T) {
 func TestPassphraseIsNotAskedForNeedlessly(t *testing.T) {
 	rounds.FullOnly(t)
 	native, err := age.GenerateX25519Identity()
-	must(t, err)
+	expect.NoError(t, err)
 	stored := to(t, recipients(t, native.Recipient().String()))
 	for kind, l := range lockedFiles(t) {
 		p := &person{answer: "correct horse"}
 		ids := new(seal.Identities)
-		must(t, ids.AddFile(l.file, p.passphrase))
+		expect.NoError(t, ids.AddFile(l.file, p.passphrase))
 		if !strings.HasPrefix(kind, "age") {
 			_, err := with(t, stored, ids)
 			wantNoIdentity(t, err)
 		}
-		must(t, ids.AddFile(keyFile(t, native.String()), p.passphrase))
+		expect.NoError(t, ids.AddFile(keyFile(t, native.String()), p.passphrase))
 		if plain, err := with(t, stored, ids); err != nil || plain != secretText {
 			t.Errorf("%s: %q, %v", kind, plain, err)
 		}
@@ -202,7 +203,7 @@ func TestWrongPassphraseIsNotDamage(t *testing.T) {
 			"interrupted": {&person{err: context.Canceled}, context.Canceled.Error()},
 		} {
 			ids := new(seal.Identities)
-			must(t, ids.AddFile(l.file, c.ask.passphrase))
+			expect.NoError(t, ids.AddFile(l.file, c.ask.passphrase))
 			_, err := with(t, stored, ids)
 			if err == nil || errors.Is(err, seal.ErrDamaged) || errors.Is(err, seal.ErrNoIdentity) || !errors.Is(err, c.ask.err) && c.ask.err != nil {
 				t.Errorf("%s, %s: %v", kind, name, err)
@@ -218,7 +219,7 @@ func TestWrongPassphraseIsNotDamage(t *testing.T) {
 			}
 		}
 		ids := new(seal.Identities)
-		must(t, ids.AddFile(l.file, nil))
+		expect.NoError(t, ids.AddFile(l.file, nil))
 		if _, err := with(t, stored, ids); err == nil || !strings.Contains(err.Error(), "no terminal for the prompt") {
 			t.Errorf("%s, without a passphrase function: %v", kind, err)
 		}
@@ -230,7 +231,7 @@ func TestIdentitiesAreSafeForConcurrentUse(t *testing.T) {
 	for kind, l := range lockedFiles(t) {
 		p := &person{answer: "correct horse"}
 		ids := new(seal.Identities)
-		must(t, ids.AddFile(l.file, p.passphrase))
+		expect.NoError(t, ids.AddFile(l.file, p.passphrase))
 		stored := to(t, recipients(t, l.recipient))
 		var all sync.WaitGroup
 		for range 4 {
@@ -289,7 +290,7 @@ func TestInvalidIdentities(t *testing.T) {
 func TestInvalidEncryptedIdentityFiles(t *testing.T) {
 	pair := keyPairs(t)["native"]
 	key, err := age.GenerateX25519Identity()
-	must(t, err)
+	expect.NoError(t, err)
 	whole := encrypted(t, pair.identity, "correct horse", false)
 	for name, c := range map[string]struct{ content, want string }{
 		"to a recipient":    {encryptedTo(t, pair.identity, true, key.Recipient()), "not with a passphrase"},
@@ -301,7 +302,7 @@ func TestInvalidEncryptedIdentityFiles(t *testing.T) {
 	} {
 		ids := new(seal.Identities)
 		file := keyFile(t, c.content)
-		must(t, ids.AddFile(file, (&person{answer: "correct horse"}).passphrase))
+		expect.NoError(t, ids.AddFile(file, (&person{answer: "correct horse"}).passphrase))
 		_, err := with(t, to(t, recipients(t, pair.recipient)), ids)
 		if err == nil || errors.Is(err, seal.ErrDamaged) || errors.Is(err, seal.ErrNoIdentity) || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), file) {
 			t.Errorf("%s: %v; want %q, and the name of the file", name, err, c.want)

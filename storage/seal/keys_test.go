@@ -15,6 +15,7 @@ import (
 	"filippo.io/age/armor"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -28,11 +29,11 @@ type keyPair struct {
 func keyPairs(t testing.TB) map[string]keyPair {
 	t.Helper()
 	native, err := age.GenerateX25519Identity()
-	must(t, err)
+	expect.NoError(t, err)
 	hybrid, err := age.GenerateHybridIdentity()
-	must(t, err)
+	expect.NoError(t, err)
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
-	must(t, err)
+	expect.NoError(t, err)
 	return map[string]keyPair{
 		"native":       {recipient: native.Recipient().String(), identity: native.String() + "\n"},
 		"post-quantum": {recipient: hybrid.Recipient().String(), identity: hybrid.String() + "\n"},
@@ -41,24 +42,17 @@ func keyPairs(t testing.TB) map[string]keyPair {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func sshKeyPair(t testing.TB, key crypto.Signer) keyPair {
 	t.Helper()
 	block, err := ssh.MarshalPrivateKey(key, "")
-	must(t, err)
+	expect.NoError(t, err)
 	return keyPair{sshRecipient(t, key.Public()), string(pem.EncodeToMemory(block)), key}
 }
 
 func sshRecipient(t testing.TB, key crypto.PublicKey) string {
 	t.Helper()
 	public, err := ssh.NewPublicKey(key)
-	must(t, err)
+	expect.NoError(t, err)
 	return string(ssh.MarshalAuthorizedKey(public))
 }
 
@@ -82,7 +76,7 @@ func to(t testing.TB, recipients *seal.Recipients) []byte {
 func with(t testing.TB, stored []byte, ids *seal.Identities) (string, error) {
 	t.Helper()
 	o, err := seal.Open(bytes.NewReader(stored), seal.Format{Compression: seal.Zstd, Encrypted: true}, ids)
-	must(t, err)
+	expect.NoError(t, err)
 	defer o.Close()
 	plain, err := io.ReadAll(o)
 	return string(plain), err
@@ -129,7 +123,7 @@ func TestEachOfSeveralRecipientsOpens(t *testing.T) {
 func encrypted(t testing.TB, content, passphrase string, armored bool) string {
 	t.Helper()
 	recipient, err := age.NewScryptRecipient(passphrase)
-	must(t, err)
+	expect.NoError(t, err)
 	recipient.SetWorkFactor(10) // low, to keep the test fast
 	return encryptedTo(t, content, armored, recipient)
 }
@@ -143,12 +137,12 @@ func encryptedTo(t testing.TB, content string, armored bool, recipient age.Recip
 		dst = &file
 	}
 	w, err := age.Encrypt(dst, recipient)
-	must(t, err)
+	expect.NoError(t, err)
 	_, err = io.WriteString(w, content)
-	must(t, err)
-	must(t, w.Close())
+	expect.NoError(t, err)
+	expect.NoError(t, w.Close())
 	if armored {
-		must(t, text.Close())
+		expect.NoError(t, text.Close())
 	}
 	return file.String()
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -13,7 +14,7 @@ func TestAKeyComesBackFromAPasswordManager(t *testing.T) {
 		key := strings.TrimSpace(pairs[kind].identity)
 		file := "# Opens backups of etcd\n# public key: " + pairs[kind].recipient + "\n" + key + "\n"
 		recipients := new(seal.Recipients)
-		must(t, recipients.Add(pairs[kind].recipient))
+		expect.NoError(t, recipients.Add(pairs[kind].recipient))
 		for form, note := range map[string]string{
 			"with a URL":        file + "s3://backups/etcd\n",
 			"with a label":      "Production\r\nKey: " + key + ".\r\n",

@@ -12,6 +12,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -22,7 +23,7 @@ func TestFingerprints(t *testing.T) {
 		if pair.key != nil {
 			var err error
 			named, err = base64.StdEncoding.DecodeString(strings.Fields(pair.recipient)[1])
-			must(t, err)
+			expect.NoError(t, err)
 		}
 		sum := sha256.Sum256(named)
 		want := "SHA256:" + strings.TrimRight(base64.StdEncoding.EncodeToString(sum[:]), "=")
@@ -59,9 +60,9 @@ func TestInvalidRecipients(t *testing.T) {
 	pairs := keyPairs(t)
 	native, hybrid := pairs["native"].recipient, pairs["post-quantum"].recipient
 	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	expect.NoError(t, err)
 	short, err := rsa.GenerateKey(rand.Reader, 1024)
-	must(t, err)
+	expect.NoError(t, err)
 	for name, c := range map[string]struct{ recipient, want string }{
 		"a passphrase":              {"hunter2 hunter2", "unknown or malformed"},
 		"a changed character":       {native[:20] + "b" + native[21:len(native)-1] + "b", "malformed recipient"},
@@ -149,7 +150,7 @@ func TestPostQuantumRecipientsAreNotMixed(t *testing.T) {
 		}
 	}
 	other, err := age.GenerateHybridIdentity()
-	must(t, err)
+	expect.NoError(t, err)
 	both := recipients(t, hybrid, other.Recipient().String())
 	if plain, err := with(t, to(t, both), identities(t, other.String())); err != nil || plain != secretText {
 		t.Errorf("two post-quantum recipients: %q, %v", plain, err)
@@ -162,7 +163,7 @@ func TestTooManyRecipients(t *testing.T) {
 	var last *age.X25519Identity
 	for {
 		key, err := age.GenerateX25519Identity()
-		must(t, err)
+		expect.NoError(t, err)
 		if err := r.Add(key.Recipient().String()); err != nil {
 			if r.Len() != 256 || !strings.Contains(err.Error(), "256") {
 				t.Errorf("%d recipients, then: %v", r.Len(), err)

@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -119,7 +120,7 @@ func (s sealer) closed(t *testing.T, plain []byte, n int) []byte {
 	t.Helper()
 	r := s.reader(t, bytes.NewReader(plain))
 	stored, err := io.ReadAll(io.LimitReader(r, int64(n)))
-	must(t, err)
+	expect.NoError(t, err)
 	r.Close()
 	rest, err := io.ReadAll(r)
 	if !errors.Is(err, io.ErrClosedPipe) {

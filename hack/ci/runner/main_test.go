@@ -11,20 +11,14 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/etcdha/etcdha/hack/ci/suite"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func TestOutputOfGoTest(t *testing.T) {
 	source, err := txtar.ParseFile("testdata/module.txt")
-	check(t, err)
+	expect.NoError(t, err)
 	dir := t.TempDir()
-	check(t, txtar.Write(source, dir))
+	expect.NoError(t, txtar.Write(source, dir))
 	events := filepath.Join(t.TempDir(), "events", "test.json")
 	goTest := func(args string, code int, wants ...string) string {
 		t.Helper()
@@ -47,7 +41,7 @@ func TestOutputOfGoTest(t *testing.T) {
 		t.Errorf("passed tests are shown:\n%s", out)
 	}
 	var causes strings.Builder
-	check(t, failed(&causes, []string{events}))
+	expect.NoError(t, failed(&causes, []string{events}))
 	if got := causes.String(); !strings.Contains(got, "one\n        two\n") || strings.Contains(got, "quiet") {
 		t.Errorf("the messages of failed tests:\n%s", got)
 	}
@@ -55,8 +49,8 @@ func TestOutputOfGoTest(t *testing.T) {
 	goTest("./passes", 0, "ok  \tm/passes\t(cached)\n")
 
 	var list strings.Builder
-	check(t, slowest(&list, []string{events})) // lists nothing from the cache
-	check(t, omitted(&list, []string{events}))
+	expect.NoError(t, slowest(&list, []string{events})) // lists nothing from the cache
+	expect.NoError(t, omitted(&list, []string{events}))
 	want := `
 TESTS  LEFT OUT                                              RUN
     2  needs zstd                                            make packages
@@ -99,9 +93,9 @@ func TestSlowestCountsParallelSubtests(t *testing.T) {
 	add("TestParallel/a", 40)
 	add("TestParallel/b/c", 30)
 	file := filepath.Join(t.TempDir(), "test-long.stories.json")
-	check(t, os.WriteFile(file, events, 0o600))
+	expect.NoError(t, os.WriteFile(file, events, 0o600))
 	var out strings.Builder
-	check(t, slowest(&out, []string{file}))
+	expect.NoError(t, slowest(&out, []string{file}))
 	const first = ":\n   70.0 s  test-long  p.TestParallel\n   50.0 s  test-long  p.TestSerial\n"
 	if !strings.Contains(out.String(), first) || !strings.HasSuffix(out.String(), "p.Test12\n") {
 		t.Errorf("got:%s", &out)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/kubeprocess"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -34,11 +35,11 @@ func TestARunningProcessIsFound(t *testing.T) {
 		t.Fatalf("process %s already has the name %s", pid, apiserver)
 	}
 	link := filepath.Join(t.TempDir(), apiserver)
-	must(os.Symlink(must1(os.Executable()), link))
+	must.Do(os.Symlink(must.Get(os.Executable()), link))
 	cmd := exec.Command(link, "--etcd-servers=https://127.0.0.1:2379", "kube-scheduler")
-	stdin, stdout := must1(cmd.StdinPipe()), must1(cmd.StdoutPipe())
-	must(cmd.Start())
-	must1(io.ReadFull(stdout, make([]byte, len("ready\n"))))
+	stdin, stdout := must.Get(cmd.StdinPipe()), must.Get(cmd.StdoutPipe())
+	must.Do(cmd.Start())
+	must.Get(io.ReadFull(stdout, make([]byte, len("ready\n"))))
 
 	if pid := kubeprocess.Find("/proc", named(apiserver)); pid != strconv.Itoa(cmd.Process.Pid) {
 		t.Errorf("found process %q, want %d", pid, cmd.Process.Pid)
@@ -50,7 +51,7 @@ func TestARunningProcessIsFound(t *testing.T) {
 	}
 
 	stdin.Close()
-	must(cmd.Wait())
+	must.Do(cmd.Wait())
 	if pid := kubeprocess.Find("/proc", named(apiserver)); pid != "" {
 		t.Errorf("process %s is found when it has ended", pid)
 	}
@@ -67,10 +68,10 @@ func TestProcessTable(t *testing.T) {
 		"31":   "/code/apiserver\x00--secure-port=5443\x00", // Calico's, which runs during a restore
 		"self": "kube-apiserver\x00",
 	} {
-		must(os.MkdirAll(filepath.Join(proc, dir), 0o700))
-		must(os.WriteFile(filepath.Join(proc, dir, "cmdline"), []byte(cmdline), 0o600))
+		must.Do(os.MkdirAll(filepath.Join(proc, dir), 0o700))
+		must.Do(os.WriteFile(filepath.Join(proc, dir, "cmdline"), []byte(cmdline), 0o600))
 	}
-	must(os.Symlink("/nowhere", filepath.Join(proc, "4"))) // as of an ended process
+	must.Do(os.Symlink("/nowhere", filepath.Join(proc, "4"))) // as of an ended process
 	if pid := kubeprocess.Find(proc, kubeprocess.IsAPIServer); pid != "" {
 		t.Errorf("found process %s", pid)
 	}
@@ -78,8 +79,8 @@ func TestProcessTable(t *testing.T) {
 		"kube-apiserver", "/usr/local/bin/kube-apiserver\x00--etcd-servers=x\x00",
 		"/opt/kubernetes/kube-apiserver-1.30.2\x00--etcd-servers=x\x00", "/hyperkube\x00kube-apiserver\x00--etcd-servers=x\x00",
 	} {
-		must(os.MkdirAll(filepath.Join(proc, "500"), 0o700))
-		must(os.WriteFile(filepath.Join(proc, "500", "cmdline"), []byte(command), 0o600))
+		must.Do(os.MkdirAll(filepath.Join(proc, "500"), 0o700))
+		must.Do(os.WriteFile(filepath.Join(proc, "500", "cmdline"), []byte(command), 0o600))
 		if pid := kubeprocess.Find(proc, kubeprocess.IsAPIServer); pid != "500" {
 			t.Errorf("%q: found process %q", command, pid)
 		}
@@ -87,15 +88,4 @@ func TestProcessTable(t *testing.T) {
 	if pid := kubeprocess.Find(filepath.Join(proc, "missing"), kubeprocess.IsAPIServer); pid != "" {
 		t.Errorf("found process %s on a system without a process table", pid)
 	}
-}
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must1[T any](v T, err error) T {
-	must(err)
-	return v
 }

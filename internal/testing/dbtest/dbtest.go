@@ -19,6 +19,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
+
+	"github.com/etcdha/etcdha/internal/testing/must"
 )
 
 // DB is the storage of a member.
@@ -63,9 +65,9 @@ func (d *DB) Close() {
 	if d.Backend == nil {
 		return
 	}
-	must(d.KV.Close())
+	must.Do(d.KV.Close())
 	d.Lessor.Stop()
-	must(d.Backend.Close())
+	must.Do(d.Backend.Close())
 	d.Backend = nil
 }
 
@@ -84,7 +86,7 @@ func (d *DB) Delete(key string) int64 {
 func (d *DB) Compact(revision int64) {
 	done, err := d.KV.Compact(traceutil.TODO(), revision)
 	if !errors.Is(err, mvcc.ErrCompacted) {
-		must(err)
+		must.Do(err)
 	}
 	<-done
 	d.Settle()
@@ -109,7 +111,7 @@ func stream(be backend.Backend) []byte {
 	s := be.Snapshot()
 	var b bytes.Buffer
 	_, err := s.WriteTo(&b)
-	must(errors.Join(err, s.Close()))
+	must.Do(errors.Join(err, s.Close()))
 	return Seal(b.Bytes())
 }
 
@@ -124,9 +126,9 @@ func Write(be backend.Backend, change func(backend.UnsafeReadWriter)) {
 // Alter returns a snapshot after a change of its db.
 func Alter(t testing.TB, snapshot []byte, change func(backend.Backend)) []byte {
 	path := filepath.Join(t.TempDir(), "db")
-	must(os.WriteFile(path, Unseal(snapshot), 0o600))
+	must.Do(os.WriteFile(path, Unseal(snapshot), 0o600))
 	be := openBackend(path, bolt.FreelistArrayType)
-	defer func() { must(be.Close()) }()
+	defer func() { must.Do(be.Close()) }()
 	change(be)
 	return stream(be)
 }
@@ -151,9 +153,3 @@ func Seal(db []byte) []byte {
 
 // Unseal returns a copy of a snapshot without its digest.
 func Unseal(snapshot []byte) []byte { return bytes.Clone(snapshot[:len(snapshot)-sha256.Size]) }
-
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
