@@ -24,6 +24,8 @@ import (
 //   - Prune and defrag cannot run without the lock. If another call of Once holds it, the job waits, at most until its
 //     deadline. If a daemon holds the lock, Once returns an error, because the daemon runs the job itself. Once also
 //     returns an error if an etcd alarm blocks the lock, because no instance can run the job.
+//   - If defrag loses the lock, it waits for the lock again and repeats its run, until its deadline. The only voter of a
+//     cluster cannot renew the lock while it is being defragmented. The repeated run skips the members that are done.
 //
 // Each run is recorded under a time, called its slot. A run that holds the lock uses the most recent scheduled time, unless the
 // job has already run for that time. Any other run uses a whole second that begins after the previous run has ended. The run
@@ -72,6 +74,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	wait := time.AfterFunc(maxWait, stop)
+	waitEnd := c.o.Now().Add(maxWait)
 	defer wait.Stop()
 
 	var holder string // name of the instance that holds the lock
@@ -93,6 +96,11 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 		if wait.Stop() {
 			record, err = o.once(ctx, lock, j, true)
 			ran = true
+
+			if job == jobname.Defrag && errors.Is(err, errInterrupted) {
+				wait.Reset(waitEnd.Sub(c.o.Now()))
+				return
+			}
 		}
 		stop() // leave the election, because this instance needs to be active only once
 	})

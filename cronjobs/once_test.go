@@ -283,6 +283,34 @@ func TestOnceLosesTheLock(t *testing.T) {
 	})
 }
 
+// A defragmentation that loses the lock waits for it again, but not beyond its deadline.
+func TestOnceRepeatsAnInterruptedDefrag(t *testing.T) {
+	for _, c := range []struct {
+		lockReturnsAfter time.Duration
+		wantTries        int
+		wantErr          error
+	}{
+		{2 * time.Minute, 2, nil},
+		{48 * time.Hour, 1, errInterrupted},
+	} {
+		tell(t, "2026-03-10T09:00:07Z", func(w *world) {
+			b := w.ballot("c")
+			b.give("job")
+			w.do = takes(3 * time.Minute)
+			time.AfterFunc(time.Minute, func() { b.give("") })
+			defer time.AfterFunc(c.lockReturnsAfter, func() { b.give("job") }).Stop()
+
+			_, err := w.node("job", named("c", w.job(jobname.Defrag, "0 9 * * *"))).Once(context.Background(), "c", jobname.Defrag)
+			if !errors.Is(err, c.wantErr) {
+				t.Errorf("lock after %s: got the error %v, want %v", c.lockReturnsAfter, err, c.wantErr)
+			}
+			if got := w.tries(jobname.Defrag); len(got) != c.wantTries {
+				t.Errorf("lock after %s: got the tries %q, want %d", c.lockReturnsAfter, got, c.wantTries)
+			}
+		})
+	}
+}
+
 // It does not wait for a lock that it can never get.
 func TestOnceWithAMissingFile(t *testing.T) {
 	tell(t, "2026-03-10T09:00:07Z", func(w *world) {

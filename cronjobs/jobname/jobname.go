@@ -32,7 +32,7 @@ var table = []struct {
 	{Rehearse, Traits{Deadline: 12 * time.Hour, CronJob: true}},
 	{Prune, Traits{Deadline: time.Hour, NeedsLock: true, CronJob: true,
 		ByHand: "run etcdha snapshot prune to prune now (add your store flags)"}},
-	{Defrag, Traits{Deadline: 2 * time.Hour, NeedsLock: true, Exclusive: true,
+	{Defrag, Traits{Deadline: 2 * time.Hour, NeedsLock: true, Exclusive: true, CronJob: true,
 		ByHand: "run etcdha member defrag to defragment now (add your connection flags)"}},
 	{Health, Traits{Deadline: time.Minute, Urgent: true, Watch: true,
 		ByHand: "run etcdha member status to check the members now (add your connection flags)"}},
@@ -61,8 +61,7 @@ type Traits struct {
 	// and is recorded only when its outcome changes.
 	Watch bool
 
-	// CronJob is true if the job can run as a Kubernetes CronJob. It is false for Watch jobs, and for jobs that need an
-	// operator if a member fails to recover.
+	// CronJob is true if the job can run as a Kubernetes CronJob. It is false for Watch jobs, and for verify-foreign.
 	CronJob bool
 
 	// ByHand is a hint that tells the user how to do the job's work manually while a daemon is running. It is empty if

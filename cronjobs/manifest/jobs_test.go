@@ -40,8 +40,11 @@ clusters:
 			continue
 		}
 		memory := footprint.Run(gibibytes)
-		if name == jobname.Rehearse {
+		switch name {
+		case jobname.Rehearse:
 			memory = footprint.Rehearsal(gibibytes, members)
+		case jobname.Defrag:
+			memory = footprint.Run(0)
 		}
 		cronJob := ofKind(t, objects(t, m), "CronJob")
 		if got, want := at(cronJob, "spec", "jobTemplate", "spec", "activeDeadlineSeconds"), 2*job.Deadline.Seconds()+600; got != want {
@@ -49,6 +52,23 @@ clusters:
 		}
 		if got := at(pods(objects(t, m))[0], "containers", 0, "resources", "limits", "memory"); got != fmt.Sprintf("%dMi", memory) {
 			t.Errorf("%s has %v, expected %d MiB", name, got, memory)
+		}
+	}
+}
+
+// After an outage or a change of the schedule, Kubernetes catches up on a backup, but not on last night's defragmentation.
+func TestLateStarts(t *testing.T) {
+	for job, want := range map[string]float64{"snapshot": 7 * 24 * 3600, "defrag": 3600} {
+		file, text := written(t, fmt.Sprintf(`stores: {s3: {url: "s3://backups/etcd"}}
+clusters: [{name: c, endpoints: ["https://192.0.2.21:2379"], stores: [s3], jobs: {%s: {schedule: "@daily"}}}]
+`, job))
+		m, err := manifest.CronJobs(file, text, manifest.Options{Image: image})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := at(ofKind(t, objects(t, m), "CronJob"), "spec", "startingDeadlineSeconds"); got != want {
+			t.Errorf("%s may start %v s late, want %v", job, got, want)
 		}
 	}
 }

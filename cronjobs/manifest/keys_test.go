@@ -66,6 +66,7 @@ func TestEachJobHasItsOwnKeys(t *testing.T) {
 		"verify":        identity + variables,
 		"rehearse":      identity + client + variables,
 		"prune":         client + variables,
+		"defrag":        client + variables,
 	} {
 		if got := strings.Join(given(pods[[2]string{"production", job}]), " "); got != want {
 			t.Errorf("%s has\n%s\nwant\n%s", job, got, want)

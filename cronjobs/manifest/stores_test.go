@@ -107,9 +107,9 @@ stores: {s3: {url: 's3://backups/etcd'}}
 defaults: {capture: [s3]}
 clusters:
 - {name: c, endpoints: ['https://192.0.2.21:2379'], stores: [s3],
-   jobs: {snapshot: {schedule: '@hourly', jitter: 5m}, health: {schedule: '@every 1m'}, defrag: {schedule: '@weekly'}}}`
+   jobs: {snapshot: {schedule: '@hourly', jitter: 5m}, health: {schedule: '@every 1m'}}}`
 	_, warnings := podsAndWarnings(t, manifest.CronJobs, text, manifest.Options{})
-	for _, setting := range []string{"server", "capture", "jitter", "jobs.health", "jobs.defrag"} {
+	for _, setting := range []string{"server", "capture", "jitter", "jobs.health"} {
 		if !strings.Contains(warnings, "\n#   "+setting+": ") {
 			t.Errorf("no warning about %s:\n%s", setting, warnings)
 		}

@@ -27,4 +27,5 @@ clusters:
     verify: {schedule: "0 0 29 2 *"}
     rehearse: {schedule: "0 0 29 2 *"}
     prune: {schedule: "0 0 29 2 *"}
+    defrag: {schedule: "0 0 29 2 *", minFree: 1%}
     audit: {schedule: "0 0 29 2 *"}

@@ -75,6 +75,9 @@ in DNS. Otherwise it contains a part of the name and a hash, which keeps similar
 {{- define "etcdha.jobMemory" -}}
 {{- if eq (index . 2).name "rehearse" -}}
 {{- include "etcdha.rehearsalMemory" (list (index . 0) (include "etcdha.members" (index . 1))) -}}
+{{- else if eq (index . 2).name "defrag" -}}
+{{- /* etcd does the work, and the pod reads no db. */ -}}
+{{- (include "etcdha.tables" (index . 0) | fromJson).memory.run.base -}}
 {{- else -}}
 {{- include "etcdha.runMemory" (index . 0) -}}
 {{- end -}}

@@ -28,6 +28,11 @@
       "unused": "audit.kubeconfigFile dataDir encryption.identityFiles encryption.recipients encryption.recipientsFiles encryption.signKeyFile files"
     },
     {
+      "name": "defrag",
+      "deadline": "2h",
+      "unused": "audit.kubeconfigFile dataDir encryption.identityFiles encryption.recipients encryption.recipientsFiles encryption.signKeyFile files"
+    },
+    {
       "name": "audit",
       "deadline": "10m",
       "unused": "dataDir encryption.recipients encryption.recipientsFiles encryption.signKeyFile files"

@@ -41,8 +41,13 @@ spec:
   {{- else }}
   concurrencyPolicy: Replace
   {{- end }}
+  {{- if eq $job.name "defrag" }}
+  # A defragmentation takes members out of service, so it starts near its scheduled time or not at all.
+  startingDeadlineSeconds: 3600
+  {{- else }}
   # After missed start times, Kubernetes starts one Job, for the latest of them.
   startingDeadlineSeconds: 604800
+  {{- end }}
   {{- range $limit := list "successfulJobsHistoryLimit" "failedJobsHistoryLimit" }}
   {{- if hasKey $root.Values $limit }}
   {{ $limit }}: {{ get $root.Values $limit | int }}
