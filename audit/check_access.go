@@ -172,9 +172,9 @@ func (o *observation) needsKubelets(r *Result) {
 }
 
 // usesOwnServer reports whether c is one of the [localClients] and uses the apiserver on its own node. The caller has found
-// that c can reach only one apiserver, and passes the host of that apiserver in the parameter "at".
-func (c client) usesOwnServer(at string) bool {
-	return at == c.node && slices.Contains(localClients, c.name)
+// that c can reach only one apiserver, which runs on serverHost.
+func (c client) usesOwnServer(serverHost string) bool {
+	return serverHost == c.node && slices.Contains(localClients, c.name)
 }
 
 // onlyServer returns the host of the only apiserver that a client can reach, or "" if there may be several.

@@ -50,9 +50,9 @@ func judgeCertificateNames(o *observation, r *Result) {
 	}
 }
 
-// judgeName checks that the certificate of port p is valid for the given host name or address. The parameter "user" says
-// which client connects to that name or address. judgeName appends it to the text of the finding. It may be empty.
-func (p port) judgeName(o *observation, r *Result, host, user string) {
+// judgeName checks that the certificate of port p is valid for the given host name or address. clientNote says which client
+// connects to that name or address. judgeName appends it to the text of the finding. It may be empty.
+func (p port) judgeName(o *observation, r *Result, host, clientNote string) {
 	names := "serverCertSANs"
 	file := "server"
 	phase := "etcd-server"
@@ -70,6 +70,6 @@ func (p port) judgeName(o *observation, r *Result, host, user string) {
 		r.fail("issue a certificate that is also valid for "+host+", and restart etcd: "+o.commands().Restart()+"\n"+
 			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. Remove etcd/"+file+".crt and "+
 			"etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
-			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, user)
+			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, clientNote)
 	}
 }

@@ -58,14 +58,14 @@ func (o *observation) adapt(r *Result) {
 	}
 }
 
-// renewal returns instructions for renewing a certificate that is not a CA. Normally, it returns the text in the parameter
-// "usual". If a Kubernetes installer manages etcd, that installer renews all such certificates, so renewal returns the
-// instructions for that installer.
-func (o *observation) renewal(usual string) string {
+// renewal returns instructions for renewing a certificate that is not a CA. Normally, it returns defaultAdvice. If a
+// Kubernetes installer manages etcd, that installer renews all such certificates, so renewal returns the instructions for
+// that installer.
+func (o *observation) renewal(defaultAdvice string) string {
 	if o.isManaged() {
 		return o.commands().Renewal()
 	}
-	return usual
+	return defaultAdvice
 }
 
 // remedies returns the installer-specific hints that package status uses in its messages.

@@ -65,14 +65,14 @@ func (c *cluster) logRun(r status.Record, isNew bool) {
 	}
 }
 
-// notifyRun sends an event when a job begins to fail, and when it passes again. An ongoing failure is reported daily, and by each
-// instance that becomes active. The parameter named before is the record of the previous run, or nil if unknown. The result
-// reports whether a failure event could not be delivered.
+// notifyRun sends an event when a job begins to fail, and when it passes again. An ongoing failure is reported daily, and by
+// each instance that becomes active. previousRun is nil if unknown. The result reports whether a failure event could not be
+// delivered.
 //
 // When package daemon runs the jobs as a service, it sends its own alerts instead of these events. All instances share those
 // alerts.
-func (c *cluster) notifyRun(j *job, before *status.Record, failing time.Time, r status.Record) (undelivered bool) {
-	failed := before != nil && !before.Passed
+func (c *cluster) notifyRun(j *job, previousRun *status.Record, failing time.Time, r status.Record) (undelivered bool) {
+	failed := previousRun != nil && !previousRun.Passed
 	e := notify.Event{Cluster: c.config.Name, Job: string(r.Job)}
 
 	switch {
@@ -80,9 +80,9 @@ func (c *cluster) notifyRun(j *job, before *status.Record, failing time.Time, r 
 		j.notifiedSlot = time.Time{}
 		e.Kind = notify.Recovery
 		e.Since = failing
-		e.Text = fmt.Sprintf("%s: %s succeeds again (was: %s)", e.Cluster, e.Job, before.Error)
+		e.Text = fmt.Sprintf("%s: %s succeeds again (was: %s)", e.Cluster, e.Job, previousRun.Error)
 		if r.Job == jobname.Health {
-			e.Text = fmt.Sprintf("%s: the members are healthy again (was: %s)", e.Cluster, before.Error)
+			e.Text = fmt.Sprintf("%s: the members are healthy again (was: %s)", e.Cluster, previousRun.Error)
 		}
 		c.send(e)
 		return false

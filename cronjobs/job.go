@@ -139,20 +139,20 @@ func replaces(r, last *status.Record) bool {
 // recount sets the Missed field (the number of scheduled times that were skipped) in each of the given runs. The runs are
 // sorted, and come after last, the last stored record.
 //
-// The parameter found is the result of [Records.Unrecorded], and may be nil. found.Missed counts the scheduled times that have
-// no backup. It is an upper limit for the sum of Missed over all runs up to found.Slot.
-func (j *job) recount(last, found *status.Record, runs []*status.Record) {
+// unrecorded is the result of [Records.Unrecorded], and may be nil. unrecorded.Missed counts the scheduled times that have
+// no backup. It is an upper limit for the sum of Missed over all runs up to unrecorded.Slot.
+func (j *job) recount(last, unrecorded *status.Record, runs []*status.Record) {
 	before := last
 	left := 0
-	if found != nil {
-		left = found.Missed
+	if unrecorded != nil {
+		left = unrecorded.Missed
 	}
 
 	for _, r := range runs {
 		if before != nil {
 			r.Missed = min(j.Schedule.Between(before.Slot, r.Slot, MaxMissed)+unreportedMisses(before), MaxMissed)
 		}
-		if last != nil && found != nil && !r.Slot.After(found.Slot) {
+		if last != nil && unrecorded != nil && !r.Slot.After(unrecorded.Slot) {
 			r.Missed = min(r.Missed, left)
 			left -= r.Missed
 		}

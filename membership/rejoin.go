@@ -116,15 +116,15 @@ func (m *Member) PeerCertificateExpires() time.Time {
 	return m.peer.certificate.NotAfter
 }
 
-// rejoinProblems returns the reasons why m would not rejoin its cluster after a restart. The argument named next holds
-// the flags for that restart, or is nil if the flags do not change.
-func (o *Observation) rejoinProblems(m *Member, next []string) (found []Finding) {
+// rejoinProblems returns the reasons why m would not rejoin its cluster after a restart. nextFlags holds the flags for that
+// restart, or is nil if the flags do not change.
+func (o *Observation) rejoinProblems(m *Member, nextFlags []string) (found []Finding) {
 	if m.Status == nil {
 		return nil
 	}
 
-	flags := next
-	if next == nil {
+	flags := nextFlags
+	if nextFlags == nil {
 		flags = m.Status.Flags
 	}
 
@@ -150,8 +150,8 @@ func (o *Observation) rejoinProblems(m *Member, next []string) (found []Finding)
 
 	validListenURLs := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
 	switch {
-	case shareURL(etcdflags.Values(next, "listen-peer-urls"), validListenURLs) &&
-		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs):
+	case shareURL(etcdflags.Values(nextFlags, "listen-peer-urls"), validListenURLs) &&
+		sameURLs(etcdflags.Values(nextFlags, "initial-advertise-peer-urls"), m.PeerURLs):
 		// The flags for the next start make the member listen at its peer URLs, so there is no problem to report.
 	case m.movedTo != "":
 		found = append(found, movedFinding(o, m))

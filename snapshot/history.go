@@ -64,10 +64,12 @@ func Periods(all []Period) []Period {
 }
 
 // ResolveRevision finds the backup whose history contains the given revision. If several backups do, it returns the oldest,
-// because that backup's users, alarms and leases are closest to their state at the revision. See [Catalog.Resolve] for the
-// parameter named live.
-func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
-	backups, _, err := c.Line(ctx, live)
+// because that backup's users, alarms and leases are closest to their state at the revision. See [Catalog.Resolve] for
+// getLiveStatus.
+func (c *Catalog) ResolveRevision(ctx context.Context, revision int64,
+	getLiveStatus func(context.Context) *pb.StatusResponse,
+) (*Backup, error) {
+	backups, _, err := c.Line(ctx, getLiveStatus)
 	if err != nil {
 		return nil, err
 	}
@@ -111,9 +113,9 @@ const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history
 
 // ResolveTime finds the first backup that started at or after the given time. If that backup's history does not include the
 // time, no other backup's history does: earlier backups end too early, and later backups reach no further into the past. See
-// [Catalog.Resolve] for the parameter named live.
-func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
-	backups, _, err := c.Line(ctx, live)
+// [Catalog.Resolve] for getLiveStatus.
+func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, getLiveStatus func(context.Context) *pb.StatusResponse) (*Backup, error) {
+	backups, _, err := c.Line(ctx, getLiveStatus)
 	if err != nil {
 		return nil, err
 	}
@@ -136,9 +138,11 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 // ResolveSince returns the fewest backups that contain all available history since the given time, oldest first. The history
 // may have gaps. The result is empty if no backup was taken since that time.
 //
-// ResolveSince also returns the unreadable backups of that period. See [Catalog.Resolve] for the parameter named live.
-func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
-	backups, problems, err := c.Line(ctx, live)
+// ResolveSince also returns the unreadable backups of that period. See [Catalog.Resolve] for getLiveStatus.
+func (c *Catalog) ResolveSince(ctx context.Context, since time.Time,
+	getLiveStatus func(context.Context) *pb.StatusResponse,
+) ([]*Backup, []Problem, error) {
+	backups, problems, err := c.Line(ctx, getLiveStatus)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -170,13 +174,13 @@ func minimalCover(all []*Backup) (chosen []*Backup) {
 
 // Line returns the ordinary backups of one lineage, oldest first, and a Problem for each unreadable backup. It chooses
 // the lineage as [Catalog.Resolve] does.
-func (c *Catalog) Line(ctx context.Context, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
+func (c *Catalog) Line(ctx context.Context, getLiveStatus func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
 	listed, err := c.Index(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	lineage, err := c.chooseLineage(ctx, listed, live)
+	lineage, err := c.chooseLineage(ctx, listed, getLiveStatus)
 	if err != nil {
 		return nil, nil, err
 	}

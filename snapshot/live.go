@@ -89,29 +89,31 @@ func describeHashError(m *Member, revision int64, err error) string {
 	return etcdclient.Explain(m.Endpoint, err).Error()
 }
 
-// Live compares a snapshot with the live member from which it was taken. The parameter named source is the id of that member,
-// or 0 if the member is unknown. For 0, Live uses the first endpoint.
+// Live compares a snapshot with the live member from which it was taken. sourceID is the id of that member, or 0 if the
+// member is unknown. For 0, Live uses the first endpoint.
 //
-// If the parameter named all is true, Live compares the snapshot with every member. It asks one member at a time, and asks the
-// leader last.
-func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Report, source uint64, all bool, now func() time.Time) Checks {
+// If allMembers is true, Live compares the snapshot with every member. It asks one member at a time, and asks the leader
+// last.
+func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Report, sourceID uint64, allMembers bool,
+	now func() time.Time,
+) Checks {
 	var checks Checks
-	if all || source != 0 && c.Member(source) == nil {
+	if allMembers || sourceID != 0 && c.Member(sourceID) == nil {
 		for _, name := range c.Discover(ctx) {
-			if all {
+			if allMembers {
 				checks = append(checks, Check{Name: RungLive, Verdict: NotComparable, Detail: name + " does not answer"})
 			}
 		}
 	}
 
 	members := c.Members
-	if !all {
+	if !allMembers {
 		m := c.Members[0]
-		if source != 0 {
-			m = c.Member(source)
+		if sourceID != 0 {
+			m = c.Member(sourceID)
 		}
 		if m == nil {
-			return Checks{{Name: RungLive, Verdict: NotComparable, Detail: fmt.Sprintf("the source member %x is not responding", source)}}
+			return Checks{{Name: RungLive, Verdict: NotComparable, Detail: fmt.Sprintf("the source member %x is not responding", sourceID)}}
 		}
 		members = []*Member{m}
 	}

@@ -79,10 +79,10 @@ func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 //
 // Trusted backups and suspicious backups (those that seem to have lost data) form two separate series, as they do for the
 // retention policy. Each backup is compared with the following backup in its series. The last backup of a series has no such
-// successor, so it is compared with the parameter named next, unless that is nil.
-func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
-	nextTrusted := next
-	nextSuspicious := next
+// successor, so it is compared with laterBackup, unless that is nil.
+func beforeMoves(lineage []*Backup, laterBackup *Backup, now time.Time) (last []*Backup) {
+	nextTrusted := laterBackup
+	nextSuspicious := laterBackup
 	for _, b := range slices.Backward(lineage) {
 		if b.Kind != KindOrdinary || !b.hasAddresses() {
 			continue

@@ -62,10 +62,10 @@ func (o *Ownership) IsOther(lineage string) bool {
 // Whose determines which backups belong to the cluster of member m. If m is nil, Whose uses the cluster that wrote c.Lineage.
 // If c.Lineage is also empty, it uses the cluster that wrote the newest lineage.
 //
-// A caller that has already read the backups of all lineages can pass them in the parameter named known. Whose then reads no
-// manifest again.
-func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
-	return ownershipOf(c.searchByMember(ctx, m, known))
+// A caller that has already read the backups of all lineages can pass them as knownBackups. Whose then reads no manifest
+// again.
+func (c *Catalog) Whose(ctx context.Context, m *Member, knownBackups []*Backup) (*Ownership, error) {
+	return ownershipOf(c.searchByMember(ctx, m, knownBackups))
 }
 
 // WhoseLive is like [Catalog.Whose], but gets the member from [Catalog.Connect]. An unreachable cluster is not an error.

@@ -85,12 +85,12 @@ func (l *lineageSummary) add(b *Backup) {
 
 // addLogs updates the time at which each lineage was last written, if the lineage's change log ends later than that time.
 //
-// The parameter named own is the live cluster's lineage, or nil. addLogs skips all lineages that have the same cluster id as
-// own, because the live cluster itself may have produced the latest entries in their change logs. This is possible because
-// etcdha keeps appending to a cluster's old change log until it notices that the cluster has started a new lineage.
-func (c *Catalog) addLogs(ctx context.Context, all []*lineageSummary, own *lineageSummary) error {
+// liveLineage is the live cluster's lineage, or nil. addLogs skips all lineages that have the same cluster id as
+// liveLineage, because the live cluster itself may have produced the latest entries in their change logs. This is possible
+// because etcdha keeps appending to a cluster's old change log until it notices that the cluster has started a new lineage.
+func (c *Catalog) addLogs(ctx context.Context, all []*lineageSummary, liveLineage *lineageSummary) error {
 	for _, l := range all {
-		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
+		if liveLineage != nil && l.head.Cluster.ID == liveLineage.head.Cluster.ID {
 			continue
 		}
 

@@ -113,11 +113,10 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 	return nil
 }
 
-// keptForMoves returns the ids of the backups that must be kept because the members' addresses changed after them. To detect a
-// change after the lineage's last backup, it compares that backup with the argument named next, which is a backup of a later
-// lineage.
-func keptForMoves(own []*Backup, inputs []retention.Backup, next *Backup, now time.Time) map[string]bool {
-	moved := neededForMoves(own, next, now)
+// keptForMoves returns the ids of the backups that must be kept because the members' addresses changed after them. To detect
+// a change after the lineage's last backup, it compares that backup with laterBackup, which belongs to a later lineage.
+func keptForMoves(own []*Backup, inputs []retention.Backup, laterBackup *Backup, now time.Time) map[string]bool {
+	moved := neededForMoves(own, laterBackup, now)
 	kept := make(map[string]bool)
 	for i, b := range own {
 		inputs[i].IsBeforeMove = slices.Contains(moved, b)

@@ -126,15 +126,15 @@ const removalBatchSize = 16
 
 // removeBatch removes backups concurrently and returns one error per backup.
 //
-// The second result is non-nil if the plan has turned out to be out of date. The caller passes this error to the next call, in
-// the parameter named stale, and that call then removes nothing.
-func (p *PrunePlan) removeBatch(ctx context.Context, batch []PruneDecision, stale error, mayAct func() error) (errs []error, _ error) {
+// The second result is non-nil if the plan has turned out to be out of date. The caller passes this error to the next call
+// as staleErr, and that call then removes nothing.
+func (p *PrunePlan) removeBatch(ctx context.Context, batch []PruneDecision, staleErr error, mayAct func() error) (errs []error, _ error) {
 	errs = make([]error, len(batch))
 	outdated := make([]error, len(batch))
 	var removing fail.Group
 	for i, d := range batch {
-		if stale != nil {
-			errs[i] = stale
+		if staleErr != nil {
+			errs[i] = staleErr
 			continue
 		}
 
@@ -149,7 +149,7 @@ func (p *PrunePlan) removeBatch(ctx context.Context, batch []PruneDecision, stal
 	}
 
 	removing.Wait()
-	return errs, cmp.Or(stale, cmp.Or(outdated...))
+	return errs, cmp.Or(staleErr, cmp.Or(outdated...))
 }
 
 // checkAllKept calls checkKept for every backup that the plan keeps. It lists the store only once.

@@ -25,16 +25,16 @@ const (
 // "@TIME" selects the newest backup that started at or before TIME, compared in whole seconds. TIME has the format of
 // RFC 3339 or of backup ids. Resolve returns [fail.ErrUsage] if ref is unknown or ambiguous.
 //
-// "latest", "latest-rehearsed" and "@TIME" skip suspicious backups and search only one lineage. If the catalog spans
-// several lineages, Resolve calls live to get the live cluster's status. live may be nil, and may return nil if the
-// cluster does not respond. Without a status, Resolve uses the newest lineage, unless the lineages may belong to
-// different clusters.
+// "latest", "latest-rehearsed" and "@TIME" skip suspicious backups and search only one lineage. If the catalog spans several
+// lineages, Resolve calls getLiveStatus for the live cluster's status. getLiveStatus may be nil, and may return nil if the
+// cluster does not respond. Without a status, Resolve uses the newest lineage, unless the lineages may belong to different
+// clusters.
 //
 // A backup dated in the future is the newest only if it has the highest revision. Resolve fails if a newer backup is unreadable.
 //
 // Resolve lists the store once and reads only the manifests that it needs.
-func (c *Catalog) Resolve(ctx context.Context, ref string, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
-	found, err := c.Find(ctx, Search{Ref: ref, Live: live})
+func (c *Catalog) Resolve(ctx context.Context, ref string, getLiveStatus func(context.Context) *pb.StatusResponse) (*Backup, error) {
+	found, err := c.Find(ctx, Search{Ref: ref, Live: getLiveStatus})
 	if err := cmp.Or(err, found.Doubt); err != nil {
 		return nil, err
 	}

@@ -323,9 +323,9 @@ func (s *sealedReader) Read(p []byte) (int, error) {
 }
 
 // readBack downloads backup b, and checks that the store returns the bytes that were uploaded. If b can be decrypted,
-// readBack also decodes it, and verifies the resulting snapshot with the parameter named plain. This second check detects
-// that the temporary snapshot file changed after it was hashed and before it was uploaded.
-func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) (Check, error) {
+// readBack also decodes it, and verifies the resulting snapshot with checkDecoded. This second check detects that the
+// temporary snapshot file changed after it was hashed and before it was uploaded.
+func (c *Catalog) readBack(ctx context.Context, b *Backup, checkDecoded snapshotCheck) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
 
@@ -341,7 +341,7 @@ func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) 
 	}
 	defer stored.Close()
 
-	err = quiet.decode(ctx, b, stored, io.Discard, plain)
+	err = quiet.decode(ctx, b, stored, io.Discard, checkDecoded)
 	if errors.Is(err, seal.ErrNoIdentity) {
 		// None of the private keys can decrypt the backup. This is not a failure, because decode has still verified the
 		// encrypted bytes.

@@ -77,37 +77,37 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 // have started from an older backup, which has a lower revision.
 const minBump = 500_000_000
 
-// suspicion returns why the new backup m seems to have lost data, or "" if it does not. It compares m with the newest
-// trusted backup, which is the parameter named before and may be nil. The parameter named lost is true if the cluster
-// continues a lineage (unbroken history) whose backups already seem to have lost data.
+// suspicion returns why the new backup m seems to have lost data, or "" if it does not. It compares m with lastTrusted, the
+// newest trusted backup, which may be nil. alreadyLost is true if the cluster continues a lineage (unbroken history) whose
+// backups already seem to have lost data.
 //
 // If both backups are in the same lineage, the revision cannot have decreased. If most keys have disappeared within a
 // lineage, this counts as data loss only in a Kubernetes cluster.
 //
 // If m is in a new lineage, the cluster was either restored or bootstrapped on empty disks. A revision that has jumped far
 // ahead (see minBump) shows a deliberate restore. In that case, m is not suspected even if it has few keys.
-func suspicion(m *Manifest, before *Backup, lost bool) string {
-	if before == nil {
+func suspicion(m *Manifest, lastTrusted *Backup, alreadyLost bool) string {
+	if lastTrusted == nil {
 		return ""
 	}
 
-	begins := m.Cluster.Lineage != before.Cluster.Lineage
-	if begins && !lost && m.Revision-before.Revision >= minBump {
+	begins := m.Cluster.Lineage != lastTrusted.Cluster.Lineage
+	if begins && !alreadyLost && m.Revision-lastTrusted.Revision >= minBump {
 		return ""
 	}
 
-	behind := (lost || begins && m.Revision < before.Revision) && before.TotalKeys > 0
-	hasLostKeys := (begins || before.Values.HasKubernetes()) && hasLostMostKeys(m, before.Manifest)
+	behind := (alreadyLost || begins && m.Revision < lastTrusted.Revision) && lastTrusted.TotalKeys > 0
+	hasLostKeys := (begins || lastTrusted.Values.HasKubernetes()) && hasLostMostKeys(m, lastTrusted.Manifest)
 	if !behind && !hasLostKeys {
-		if m.lacksKubeSystemOf(before.Manifest) {
-			return "lacks the namespace kube-system of backup " + before.ID
+		if m.lacksKubeSystemOf(lastTrusted.Manifest) {
+			return "lacks the namespace kube-system of backup " + lastTrusted.ID
 		}
 		return ""
 	}
 
 	return fmt.Sprintf("has %s %s and revision %s; %s had %s and revision %s",
 		humanize.Comma(m.TotalKeys), english.PluralWord(int(m.TotalKeys), "key", ""), humanize.Comma(m.Revision),
-		before.ID, humanize.Comma(before.TotalKeys), humanize.Comma(before.Revision))
+		lastTrusted.ID, humanize.Comma(lastTrusted.TotalKeys), humanize.Comma(lastTrusted.Revision))
 }
 
 // lacksKubeSystemOf reports whether the kube-system namespace is known to have disappeared since an earlier backup.

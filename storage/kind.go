@@ -24,10 +24,10 @@ type Kind struct {
 	Credentials Credentials
 	Help        Help
 
-	// Parse validates a URL without opening the store, and returns two forms of the URL. The result named short omits the
-	// settings that have their default value. The result named place has only the settings that determine where objects are
-	// stored. Two URLs with the same place refer to the same objects.
-	Parse func(u *url.URL) (short, place string, err error)
+	// Parse validates a URL without opening the store, and returns two forms of the URL. shortURL omits the settings that
+	// have their default value. placeURL has only the settings that determine where objects are stored. Two URLs with the same
+	// placeURL refer to the same objects.
+	Parse func(u *url.URL) (shortURL, placeURL string, err error)
 
 	// Opener returns the function that opens stores of this kind.
 	Opener func(OpenOptions) Opener

@@ -103,19 +103,19 @@ func recipientsOf(c config.Cluster) []string {
 	return all
 }
 
-// hasCluster reports whether the bundle is for the same cluster as this host's current configuration. The argument old
-// is the currently configured cluster, and id is the ID of the running cluster, or 0 if unknown. If either side's ID is
-// unknown, the clusters match if they have the same name and share a store.
-func (in *Bundle) hasCluster(old config.Cluster, id uint64, samePlace func(a, b string) bool) bool {
-	sent, ok := in.Clusters[old.Name]
-	if id != 0 && sent.ID != 0 {
-		return id == sent.ID
+// hasCluster reports whether the bundle is for the same cluster as this host's current configuration. runningID is the ID of
+// the running cluster, or 0 if unknown. If either side's ID is unknown, the clusters match if they have the same name and
+// share a store.
+func (in *Bundle) hasCluster(configured config.Cluster, runningID uint64, samePlace func(a, b string) bool) bool {
+	sent, ok := in.Clusters[configured.Name]
+	if runningID != 0 && sent.ID != 0 {
+		return runningID == sent.ID
 	}
 
 	isSent := func(store config.Store) bool {
 		return store.URL != "" && slices.ContainsFunc(sent.Stores, func(url string) bool { return samePlace(url, store.URL) })
 	}
-	oldStores := slices.Concat(old.Stores, []config.Store{old.Foreign.Store})
+	oldStores := slices.Concat(configured.Stores, []config.Store{configured.Foreign.Store})
 	return ok && slices.ContainsFunc(oldStores, isSent)
 }
 

@@ -102,13 +102,13 @@ func (w *Worker) readLog(ctx context.Context, s *configuredStore, backups []*cac
 // coverage returns the newest period to which a change log can restore the cluster, and the gaps before that period. The
 // returned period ends where the log ends.
 //
-// The argument log holds the periods that the change log alone covers. The argument joined also includes the periods that
-// the backups cover. A backup contains older revisions too, so it can extend a period or close a gap.
-func coverage(log, joined []snapshot.Period) (newest status.Period, holes []status.Period) {
+// logPeriods holds the periods that the change log alone covers. allPeriods also includes the periods that the backups
+// cover. A backup contains older revisions too, so it can extend a period or close a gap.
+func coverage(logPeriods, allPeriods []snapshot.Period) (newest status.Period, holes []status.Period) {
 	var before snapshot.Period
-	for i, p := range log {
+	for i, p := range logPeriods {
 		containsPeriod := func(j snapshot.Period) bool { return j.First <= p.First && p.Last <= j.Last }
-		whole := joined[slices.IndexFunc(joined, containsPeriod)]
+		whole := allPeriods[slices.IndexFunc(allPeriods, containsPeriod)]
 		if i > 0 && whole.First != before.First {
 			holes = append(holes, status.Period{Since: before.Until, Until: whole.Since})
 		}

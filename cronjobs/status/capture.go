@@ -119,9 +119,9 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 // timestamps.
 const clockTolerance = time.Second
 
-// restorable returns the newest point in time that can be restored from s, or zero if that is unknown. The parameter
-// complete is the time up to which the store's change log is complete.
-func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Time) {
+// restorable returns the newest point in time that can be restored from s, or zero if that is unknown. The store's change
+// log is complete up to completeUntil.
+func (c *Cluster) restorable(s *Store, completeUntil, now time.Time) (newest time.Time) {
 	b := s.Latest(Listed)
 	if b == nil {
 		return newest
@@ -129,16 +129,16 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 
 	switch {
 	case c.failedToRestoreChanges(b.Started):
-		complete = time.Time{}
+		completeUntil = time.Time{}
 	case c.Lost != nil && c.Restore.Store == s.Name && c.Restore.Backup.ID == b.ID:
-		complete = c.Restore.Until
+		completeUntil = c.Restore.Until
 	case c.Lost != nil, s.Suspicious() != nil:
 		// The cluster may have restarted without its data. The newest logged changes would then come from the empty
 		// cluster, so do not count them as restorable.
-		complete = time.Time{}
+		completeUntil = time.Time{}
 	}
 
-	for _, t := range []time.Time{b.Started, complete} {
+	for _, t := range []time.Time{b.Started, completeUntil} {
 		if t.Sub(now) <= clockTolerance {
 			newest = later(newest, t)
 		}

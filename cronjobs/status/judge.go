@@ -161,12 +161,11 @@ func (j *judgement) add(l Level, hint, format string, args ...any) {
 	j.addWithError(l, hint, "", format, args...)
 }
 
-// addWithError records a problem. The parameter cause is an optional error message, which is appended to the problem's
-// text.
-func (j *judgement) addWithError(l Level, hint, cause, format string, args ...any) {
+// addWithError records a problem. errorText is optional, and is appended to the problem's text.
+func (j *judgement) addWithError(l Level, hint, errorText, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	j.reasons = append(j.reasons, Reason{
-		Level: l, Text: summary + withPrefix(": ", cause), Hint: hint, Summary: summary, Brief: summary, Kind: format,
+		Level: l, Text: summary + withPrefix(": ", errorText), Hint: hint, Summary: summary, Brief: summary, Kind: format,
 	})
 	j.topics = append(j.topics, topic{})
 }

@@ -273,9 +273,8 @@ type Certificate struct {
 
 // Slots are the times at which a job is scheduled to run.
 type Slots interface {
-	// Between counts the scheduled times that are after a and before b. The parameter "most" is an upper limit for the
-	// count.
-	Between(a, b time.Time, most int) int
+	// Between counts the scheduled times that are after a and before b. It stops counting at limit.
+	Between(a, b time.Time, limit int) int
 }
 
 // Job is a job of a cluster.

@@ -91,8 +91,8 @@ var ErrChanged = errors.New("the file has changed since it was read")
 var ErrTakenBack = errors.New("the change was rolled back")
 
 // Rewire writes a new server list to the apiserver's configuration file, and waits until a new apiserver process with that
-// list is ready. The argument f holds the file's content at the time when the change was approved. If the file has changed
-// since, Rewire returns [ErrChanged].
+// list is ready. f holds the file's content at the time when the change was approved. If the file has changed since, Rewire
+// returns [ErrChanged].
 //
 // If the file already lists the same servers in any order, Rewire changes nothing. It returns [ErrOldList] if the
 // apiserver has not been restarted with that list. For a kubeadm configuration, which no running process reads, Rewire

@@ -32,11 +32,11 @@ const (
 // different etcd cluster. Restoring that backup would install the keys of the wrong cluster. The check compares cluster
 // ids, because etcd may run on other hosts.
 //
-// The parameter names lists this host's files that the backup is to include. clusterID and endpoints identify the etcd
-// cluster that is backed up. The endpoints are compared with the etcd servers of this host's kube-apiserver only if none
-// of those servers responds.
-func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpoints []string) error {
-	if slices.ContainsFunc(names, installer.IsWord) {
+// fileNames lists this host's files that the backup is to include. clusterID and endpoints identify the etcd cluster that is
+// backed up. The endpoints are compared with the etcd servers of this host's kube-apiserver only if none of those servers
+// responds.
+func CheckKeptFiles(ctx context.Context, fileNames []string, clusterID uint64, endpoints []string) error {
+	if slices.ContainsFunc(fileNames, installer.IsWord) {
 		setup := etcdflags.OfHost("/")
 		if own := setup.Owner().Cluster; setup.IsManaged() && own != 0 && own != clusterID {
 			return fail.WithHint(fail.Usagef("this host's files belong to etcd cluster %x, but the backup is from cluster "+
@@ -44,7 +44,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 		}
 	}
 
-	if !slices.ContainsFunc(names, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, kubernetesDir+"/") }) {
+	if !slices.ContainsFunc(fileNames, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, kubernetesDir+"/") }) {
 		return nil
 	}
 

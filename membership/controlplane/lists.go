@@ -60,17 +60,19 @@ func reportOfFile(f *etcdservers.File, o *membership.Observation) (r apiserver.R
 	return r
 }
 
-// FindUnused returns a finding if the apiservers use too few of etcd's members. Too few means that the failure of just
-// those members would stop the Kubernetes API, although etcd would still have quorum. The parameter own is the manifest or
-// unit of this host's apiserver, and may be nil.
-func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) []membership.Finding {
+// FindUnused returns a finding if the apiservers use too few of etcd's members. Too few means that the failure of just those
+// members would stop the Kubernetes API, although etcd would still have quorum. ownFile is the manifest or unit of this
+// host's apiserver, and may be nil.
+func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.Observation,
+	ownFile *etcdservers.File,
+) []membership.Finding {
 	margin := o.Reported().Count().Tolerates()
 	if margin < 1 {
 		return nil
 	}
 
 	var names []string
-	for _, id := range usedMembers(ctx, registry, o, own) {
+	for _, id := range usedMembers(ctx, registry, o, ownFile) {
 		names = append(names, o.Label(id))
 	}
 	if len(names) == 0 || len(names) > margin {

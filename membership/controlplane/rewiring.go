@@ -44,11 +44,11 @@ func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 }
 
 // Servers returns the etcd servers that the apiserver's file f lists. If a change to that list was interrupted, Servers
-// appends the servers from before the change. The parameter copies is the directory in which such a change is recorded.
-// Servers ignores an unreadable record, because the command that resumes the change reports that error.
-func Servers(f *etcdservers.File, copies string) []string {
+// appends the servers from before the change. Such a change is recorded in copiesDir. Servers ignores an unreadable record,
+// because the command that resumes the change reports that error.
+func Servers(f *etcdservers.File, copiesDir string) []string {
 	servers := slices.Clone(f.Servers)
-	before, _, _ := (&apiserver.Site{Copies: copies}).Interrupted(f)
+	before, _, _ := (&apiserver.Site{Copies: copiesDir}).Interrupted(f)
 	for _, s := range before {
 		if !slices.Contains(servers, s) {
 			servers = append(servers, s)

@@ -278,11 +278,11 @@ func managed(programs []*Program) []*Program {
 
 var errTimeout = errors.New("the time is over")
 
-// await calls the callback "why" repeatedly until it returns "". A non-empty result is the reason to keep waiting. If the
-// wait fails, the error includes the last lines of the program's log.
-func (c *Control) await(ctx context.Context, p *Program, why func() (string, error)) error {
+// await calls reasonToWait repeatedly until it returns "". If the wait fails, the error includes the last lines of the
+// program's log.
+func (c *Control) await(ctx context.Context, p *Program, reasonToWait func() (string, error)) error {
 	for began := c.Now(); ; {
-		reason, err := why()
+		reason, err := reasonToWait()
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

@@ -21,15 +21,15 @@ type StoredMembers struct {
 
 // MembersIn reads the member list from an etcd data directory. The result is empty if the directory cannot be read.
 //
-// The parameter "local" is the endpoint of the member on this host. [clientURLs] uses it to guess client URLs that the
-// directory does not record.
-func MembersIn(ctx context.Context, log *slog.Logger, dir, local string) StoredMembers {
+// localEndpoint is the endpoint of the member on this host. [clientURLs] uses it to guess client URLs that the directory
+// does not record.
+func MembersIn(ctx context.Context, log *slog.Logger, dir, localEndpoint string) StoredMembers {
 	files := datadir.In(dir)
 	owner := readOwner(ctx, log, files)
 
 	stored := StoredMembers{ClusterID: owner.Cluster}
 	for _, m := range ReadDB(ctx, log, files.DB).Members {
-		urls := clientURLs(m, local)
+		urls := clientURLs(m, localEndpoint)
 		stored.URLs = append(stored.URLs, urls...)
 		if m.ID == owner.Member {
 			stored.OwnURLs = urls

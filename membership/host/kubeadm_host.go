@@ -32,9 +32,9 @@ const schedulerKubeconfig = "/etc/kubernetes/scheduler.conf"
 // ThisNode returns this host's settings as a control-plane node.
 //
 // The node's address and port are normally those of the kube-apiserver on this host. A new host has no kube-apiserver yet.
-// For such a host, ThisNode takes them from the parameter old, which lists the endpoints of the cluster's kube-apiservers. In
+// For such a host, ThisNode takes them from apiEndpoints, which lists the endpoints of the cluster's kube-apiservers. In
 // either case, if peerURLs is not empty, the node's address is the local address that peerURLs[0] points to.
-func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (KubeadmNode, error) {
+func ThisNode(ctx context.Context, peerURLs []string, apiEndpoints []netip.AddrPort) (KubeadmNode, error) {
 	name, err := NodeName()
 	if err != nil {
 		return KubeadmNode{}, err
@@ -50,15 +50,15 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 	}
 
 	endpoint, known := ownEndpoint()
-	switch i := slices.IndexFunc(old, func(e netip.AddrPort) bool { return slices.Contains(own, e.Addr().String()) }); {
+	switch i := slices.IndexFunc(apiEndpoints, func(e netip.AddrPort) bool { return slices.Contains(own, e.Addr().String()) }); {
 	case known:
 		n.Address = endpoint.Addr()
 		n.Port = endpoint.Port()
 	case i >= 0:
-		n.Address = old[i].Addr()
-		n.Port = old[i].Port()
-	case len(old) > 0:
-		n.Port = old[0].Port()
+		n.Address = apiEndpoints[i].Addr()
+		n.Port = apiEndpoints[i].Port()
+	case len(apiEndpoints) > 0:
+		n.Port = apiEndpoints[0].Port()
 	}
 
 	if len(peerURLs) == 0 {

@@ -38,7 +38,7 @@ func readManifest(path string) (manifest, error) {
 // isPod reports whether the static pod with the given namespace and name was created from manifest m.
 //
 // kubelet names a static pod NAME-NODE, where NAME comes from the manifest. The prefix "NAME-" alone is ambiguous: the pod
-// "etcd-events-cp1" matches both "etcd" and "etcd-events". So isPod returns false if a longer NAME matches too. The parameter
+// "etcd-events-cp1" matches both "etcd" and "etcd-events". So isPod returns false if a longer NAME matches too.
 // otherManifests lists the NAME of every other manifest.
 func (m manifest) isPod(namespace, name string, otherManifests []string) bool {
 	isLonger := func(other string) bool { return len(other) > len(m.name) && strings.HasPrefix(name, other+"-") }

@@ -28,10 +28,9 @@ type MemberRecord struct {
 	Removed []dbfile.Member `json:"removed,omitempty"`
 }
 
-// NewMemberRecord returns the [MemberRecord] for an observed cluster. The parameter leaving lists the members that are
-// being removed. The record lists such a member as removed only if the cluster no longer has any member at the same
-// address.
-func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) MemberRecord {
+// NewMemberRecord returns the [MemberRecord] for an observed cluster. The record lists a member of beingRemoved as removed
+// only if the cluster no longer has any member at the same address.
+func NewMemberRecord(o *membership.Observation, beingRemoved ...membership.Listed) MemberRecord {
 	r := MemberRecord{Cluster: o.ClusterID, At: o.At}
 	for _, m := range o.Listed() {
 		r.Members = append(r.Members, recorded(m.Listed))
@@ -40,7 +39,7 @@ func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) Me
 		}
 	}
 
-	for _, m := range leaving {
+	for _, m := range beingRemoved {
 		r.addRemoved(recorded(m))
 	}
 	return r

@@ -89,14 +89,14 @@ func (s *Service) IsAside() bool {
 	return s.Setup.Image != "" && filepath.Dir(s.Setup.Path) != staticpod.Dir
 }
 
-// StartNew starts the etcd of a newly added member. The parameter cluster has the form NAME=PEER-URL,...
+// StartNew starts the etcd of a newly added member. initialCluster has the form NAME=PEER-URL,...
 //
 // This host's etcd may have been guarded, that is, configured to refuse to start without data. If so, StartNew restores
 // that configuration once etcd has received its data.
-func (s *Service) StartNew(ctx context.Context, cluster string) error {
+func (s *Service) StartNew(ctx context.Context, initialCluster string) error {
 	s.reread()
 	if s.Setup.Path != "" {
-		if err := s.join(cluster); err != nil {
+		if err := s.join(initialCluster); err != nil {
 			return err
 		}
 	}

@@ -51,12 +51,12 @@ func (s *Service) startLearner(ctx context.Context) error {
 	return s.killAndStart(ctx, p)
 }
 
-// hangsWithData reports whether etcd has received its data but still lets a test request time out. The parameter window
-// limits the testing: once the etcd process is older than window, hangsWithData returns false. A request that etcd rejects at
-// once does not count as a hang, because a healthy learner on etcd 3.5 rejects it too.
-func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Duration, hasData func(context.Context) bool) bool {
+// hangsWithData reports whether etcd has received its data but still lets a test request time out. Once the etcd process is
+// older than maxAge, hangsWithData returns false. A request that etcd rejects at once does not count as a hang, because a
+// healthy learner on etcd 3.5 rejects it too.
+func (c *Control) hangsWithData(ctx context.Context, p *Program, maxAge time.Duration, hasData func(context.Context) bool) bool {
 	started, _ := p.manager.state(ctx) // after an error, started.since is zero, so the loop does not run
-	for c.Now().Sub(started.since).Abs() < window {
+	for c.Now().Sub(started.since).Abs() < maxAge {
 		hadData := hasData(ctx)
 		asked := c.Now()
 		if p.isServing(ctx) || c.Now().Sub(asked) < pollInterval {

@@ -106,12 +106,11 @@ func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
 	return true
 }
 
-// Replace returns a goal that replaces a member. The argument old names that member, and the argument new names the
-// host of its replacement.
-func (r *Rollout) Replace(ctx context.Context, old, new string, peerURLs []string) (membership.Goal, error) {
-	old, _ = r.resolveMember(old)
-	name, urls, err := r.resolveNewMember(ctx, r.Session.Parse(new), peerURLs)
-	return membership.Replace(old, name, urls), err
+// Replace returns a goal that replaces oldMember with a new member on newHost.
+func (r *Rollout) Replace(ctx context.Context, oldMember, newHost string, peerURLs []string) (membership.Goal, error) {
+	oldMember, _ = r.resolveMember(oldMember)
+	name, urls, err := r.resolveNewMember(ctx, r.Session.Parse(newHost), peerURLs)
+	return membership.Replace(oldMember, name, urls), err
 }
 
 // Reach returns a goal that makes the cluster's members match the target.

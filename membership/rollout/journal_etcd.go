@@ -20,9 +20,8 @@ type Store interface {
 	Write(ctx context.Context, endpoint string, data []byte) error
 
 	// Mark records in etcd that a command is running. The record lasts until release is called or ctx ends, and replaces
-	// any record that a killed command has left. While the record exists, it suppresses alerts, but not beyond the time in
-	// the parameter until.
-	Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error)
+	// any record that a killed command has left. While the record exists, it suppresses alerts, but not beyond expiresAt.
+	Mark(ctx context.Context, endpoints []string, who string, expiresAt time.Time) (release func(), _ error)
 }
 
 // NewStore returns a [Store] that connects to etcd with config.

@@ -17,20 +17,20 @@ var ErrTakenBack = errors.New("the new member was taken back")
 // TakeBack cancels the change if a new learner's etcd has exited or has not received its data in time. Members that were
 // added earlier stay in the cluster.
 //
-// The parameter cause is the error with which the executor e has failed. TakeBack returns the tasks that are left for the
-// user. Its error is cause, extended with the outcome of the cancellation.
-func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause error) (left []string, _ error) {
+// executorErr is the error with which the executor e has failed. TakeBack returns the tasks that are left for the user. Its
+// error is executorErr, extended with the outcome of the cancellation.
+func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, executorErr error) (left []string, _ error) {
 	a := r.failed
 	if a == nil || ctx.Err() != nil {
-		return nil, cause
+		return nil, executorErr
 	}
 
 	left, err := r.takeBack(ctx, e, a)
 	if err != nil {
-		return nil, errors.Join(cause, fmt.Errorf("cannot take the new member back: %w", err))
+		return nil, errors.Join(executorErr, fmt.Errorf("cannot take the new member back: %w", err))
 	}
 
-	return left, fail.ReplaceHint(fail.As(ErrTakenBack, cause), "the learner is removed, and what etcdha has put on %s is set aside. "+
+	return left, fail.ReplaceHint(fail.As(ErrTakenBack, executorErr), "the learner is removed, and what etcdha has put on %s is set aside. "+
 		"Fix the error, and repeat the command\nif etcd had no contact with the others, check the firewalls", a.host)
 }
 

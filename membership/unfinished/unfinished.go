@@ -66,13 +66,13 @@ func (w Work) findingFor(running string) membership.Finding {
 // Findings returns one finding for each job. It drops duplicates, because several hosts can report the same job.
 func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...) }
 
-// FindingsFor is like [Findings], but is meant for a command that may itself be continuing the unfinished work. The parameter
-// running is that command, in the format of [Work.Continue]. The findings do not advise the user to run it again.
-func FindingsFor(running string, all ...Work) (found []membership.Finding) {
+// FindingsFor is like [Findings], but is meant for a command that may itself be continuing the unfinished work.
+// runningCommand has the format of [Work.Continue]. The findings do not advise the user to run it again.
+func FindingsFor(runningCommand string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
 		if !slices.ContainsFunc(all[:i], w.isSameJob) {
 			w.GiveUp = strings.Join(w.giveUpCommands(all), "\nand ")
-			found = append(found, w.findingFor(running))
+			found = append(found, w.findingFor(runningCommand))
 		}
 	}
 	return found

@@ -31,24 +31,23 @@ type Preview struct {
 	Volumes  []Volume  // volumes whose claim has changed since the snapshot
 }
 
-// New previews the restore of the given snapshot. The argument named present is a second snapshot, which shows the
-// cluster as it is now. It may be nil. prefix is kube-apiserver's --etcd-prefix. The remaining arguments are the keys
-// that the restore omits.
+// New previews the restore of the given snapshot. currentDB is a second snapshot, which shows the cluster as it is now. It
+// may be nil. prefix is kube-apiserver's --etcd-prefix. The remaining arguments are the keys that the restore omits.
 //
 // New needs 16 bytes of memory for each key, and more for nodes, Pods and volumes.
-func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, without ...[]byte) (*Preview, error) {
+func New(ctx context.Context, prefix string, snapshot, currentDB *dbfile.File, without ...[]byte) (*Preview, error) {
 	back, err := read(ctx, prefix, snapshot, nil, without...)
 	if err != nil {
 		return nil, err
 	}
 
 	p := &Preview{Back: back.counts}
-	if present == nil {
+	if currentDB == nil {
 		p.Blockers = back.blocking(nil)
 		return p, nil
 	}
 
-	now, err := read(ctx, prefix, present, back)
+	now, err := read(ctx, prefix, currentDB, back)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +99,9 @@ func byKey(a, b recordHash) int { return cmp.Compare(a.key, b.key) }
 // objectName identifies a Kubernetes object.
 type objectName struct{ namespace, name string }
 
-// read summarizes the Kubernetes objects in db. It skips the keys in the parameter without. If baseline is not nil, the
-// counts field of the result counts only the objects that are in db but not in baseline.
-func read(ctx context.Context, prefix string, db *dbfile.File, baseline *contents, without ...[]byte) (*contents, error) {
+// read summarizes the Kubernetes objects in db. It skips omittedKeys. If baseline is not nil, the counts field of the result
+// counts only the objects that are in db but not in baseline.
+func read(ctx context.Context, prefix string, db *dbfile.File, baseline *contents, omittedKeys ...[]byte) (*contents, error) {
 	c := &contents{
 		seed: maphash.MakeSeed(), counts: make(map[objects.ID]int), nodes: make(map[string]bool),
 		pods: make(map[objectName]bool), volumes: make(map[string]Volume), servicePods: make(map[objectName][]objectName),
@@ -111,7 +110,7 @@ func read(ctx context.Context, prefix string, db *dbfile.File, baseline *content
 
 	err := db.ForEachLive(ctx, func(r dbfile.Record) error {
 		id, ok := objects.ParseKey(prefix, r.Key)
-		if !ok || slices.ContainsFunc(without, func(key []byte) bool { return bytes.Equal(key, r.Key) }) {
+		if !ok || slices.ContainsFunc(omittedKeys, func(key []byte) bool { return bytes.Equal(key, r.Key) }) {
 			return nil
 		}
 		c.count(objects.ID{Type: id.Type, Namespace: id.Namespace}, r, baseline)

@@ -61,22 +61,22 @@ func (v *View) Plan() (*Plan, error) {
 	return nil, fail.WithHint(errors.New("cannot find a recovery plan for the hosts' current state"), "see docs/disasters.md#by-hand")
 }
 
-// checkKeepsVoters refuses a rollback after which a healthy voter would no longer be a voter. The parameter end is the
-// predicted state of the hosts after the last step. The check is skipped if the rollback has already stopped etcd, so that
-// such a rollback can finish.
-func (v *View) checkKeepsVoters(end *View) error {
-	before, after := v.source(), end.source()
+// checkKeepsVoters refuses a rollback after which a healthy voter would no longer be a voter. finalView is the predicted
+// state of the hosts after the last step. The check is skipped if the rollback has already stopped etcd, so that such a
+// rollback can finish.
+func (v *View) checkKeepsVoters(finalView *View) error {
+	before, after := v.source(), finalView.source()
 	if !v.GoesBack() || before.mode != modeServing && v.isPresentSaved(&before) {
 		return nil
 	}
 
 	var all error
-	for i, h := range end.Hosts {
+	for i, h := range finalView.Hosts {
 		was := v.Hosts[i]
 		canStart := before.mode == modeStart && was.hasSoundData(before.state) && v.joinObstacle(was, &before) == nil
 		isHealthy := was.votes(before.state) || canStart
-		if isHealthy && end.shouldVote(h, &after) && !h.votes(after.state) {
-			all = errors.Join(all, end.joinObstacle(h, &after))
+		if isHealthy && finalView.shouldVote(h, &after) && !h.votes(after.state) {
+			all = errors.Join(all, finalView.joinObstacle(h, &after))
 		}
 	}
 

@@ -11,8 +11,8 @@ import (
 
 // AddCheck extends a rehearsal, which is a test restore into a temporary cluster, so that it also tests the runbook. Each
 // added stage destroys members of the temporary cluster, and then runs the runbook's recovery commands against that cluster.
-// The parameter etcdha is the path of the etcdha executable.
-func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
+// etcdhaPath is the path of the etcdha executable.
+func (c *Cluster) AddCheck(o *rehearsal.Options, etcdhaPath string) {
 	for _, d := range []struct {
 		name     string
 		disaster func(*Cluster) Disaster
@@ -28,7 +28,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 
 		o.Then = append(o.Then, rehearsal.Stage{Name: d.name, Run: func(ctx context.Context, temporary *throwaway.Cluster) (string, error) {
 			left := d.survive(len(temporary.Members))
-			t := &runner{runbook: c, cluster: temporary, etcdha: etcdha, left: temporary.Members[:left], lost: temporary.Members[left:]}
+			t := &runner{runbook: c, cluster: temporary, etcdha: etcdhaPath, left: temporary.Members[:left], lost: temporary.Members[left:]}
 			for _, m := range t.lost {
 				temporary.KillMember(m)
 				if err := os.RemoveAll(m.DataDir); err != nil {

@@ -89,15 +89,15 @@ func getSnapshot(from string) string {
 	return "etcdha snapshot get " + from + " " + installer.SnapshotFile + " --kubernetes"
 }
 
-// installerRestore returns the steps that stop the members, restore a snapshot, and make the other hosts rejoin. The
-// parameter get lists the shell commands that produce the snapshot file. They run before the restore, so etcd's old data
-// stays in place if they fail.
-func (c *Cluster) installerRestore(on Hosts, get ...string) []Step {
+// installerRestore returns the steps that stop the members, restore a snapshot, and make the other hosts rejoin.
+// fetchCommands are the shell commands that produce the snapshot file. They run before the restore, so etcd's old data stays
+// in place if they fail.
+func (c *Cluster) installerRestore(on Hosts, fetchCommands ...string) []Step {
 	r := c.Installer.Recovery
 	restore := []string{"etcdha host restore " + installer.SnapshotFile, "rm " + installer.SnapshotFile, r.StartRestored}
 	steps := []Step{
 		{On: RunningMembers, Commands: r.Stop},
-		{Note: r.RestoreNote, On: on, Commands: slices.Concat(get, restore)},
+		{Note: r.RestoreNote, On: on, Commands: slices.Concat(fetchCommands, restore)},
 	}
 
 	if len(c.Members) > 1 {

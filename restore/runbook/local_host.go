@@ -83,9 +83,9 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 }
 
 // addDirectories records the data and WAL directories of the member on this host. It takes them from the member's etcd
-// flags, or else from its running process. If this host has no member, the data directory is the parameter named fallback
-// or, if that is "", the default directory.
-func (c *Cluster) addDirectories(s *etcdflags.Setup, fallback string) {
+// flags, or else from its running process. If this host has no member, the data directory is fallbackDir or, if that is "",
+// the default directory.
+func (c *Cluster) addDirectories(s *etcdflags.Setup, fallbackDir string) {
 	if s.Owner().Cluster == c.ID || c.Installer != nil {
 		c.DataDir = s.DataDir()
 		c.WALDir, _ = s.WALDir()
@@ -108,8 +108,8 @@ func (c *Cluster) addDirectories(s *etcdflags.Setup, fallback string) {
 		return
 	}
 
-	c.DataDir = cmp.Or(fallback, datadir.Default)
-	if fallback == "" {
+	c.DataDir = cmp.Or(fallbackDir, datadir.Default)
+	if fallbackDir == "" {
 		c.Assumed = append(c.Assumed, "the data directories")
 	}
 }

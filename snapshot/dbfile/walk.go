@@ -53,29 +53,28 @@ func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	})
 }
 
-// bucket walks one bucket, whose header is in the parameter named value. It calls the callback named pair for each key >=
-// from.
+// bucket walks one bucket, whose header is in bucketValue. It calls onPair for each key >= from.
 //
-// If the optional callback secondHalf is given and the db is large, the two halves of the bucket are walked in parallel.
-// pair then receives the keys of the first half, and secondHalf receives the rest.
-func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, secondHalf ...pairFunc) error {
-	if len(value) < bucketSize {
-		return corrupt(where, "bucket header is too short: %d bytes", len(value))
+// If secondHalf is given and the db is large, the two halves of the bucket are walked in parallel. onPair then receives the
+// keys of the first half, and secondHalf receives the rest.
+func (w *walk) bucket(where pageID, bucketValue, from []byte, depth int, onPair pairFunc, secondHalf ...pairFunc) error {
+	if len(bucketValue) < bucketSize {
+		return corrupt(where, "bucket header is too short: %d bytes", len(bucketValue))
 	}
 
-	root := pageID(binary.LittleEndian.Uint64(value))
+	root := pageID(binary.LittleEndian.Uint64(bucketValue))
 	switch {
 	case root != 0 && len(secondHalf) > 0 && w.file.meta.pages >= minParallelPages:
-		return atPage(where, w.halves(root, depth+1, pair, secondHalf[0]))
+		return atPage(where, w.halves(root, depth+1, onPair, secondHalf[0]))
 	case root != 0:
-		return atPage(where, w.tree(singlePage(root), bounds{}, from, depth+1, w.pairs(from, pair)))
+		return atPage(where, w.tree(singlePage(root), bounds{}, from, depth+1, w.pairs(from, onPair)))
 	case depth >= maxDepth:
 		// The bucket is inline, so it is not read with w.read, which checks the depth for all other buckets.
 		return corrupt(where, "buckets nested deeper than %d levels", maxDepth)
 	}
 
 	// The bucket is inline: its only page follows the header.
-	p, err := parsePage(where, value[bucketSize:])
+	p, err := parsePage(where, bucketValue[bucketSize:])
 	if err != nil {
 		return err
 	}
@@ -83,7 +82,7 @@ func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc
 		return corrupt(where, "inline bucket is not a single leaf page")
 	}
 
-	return w.leaf(where, p, bounds{}, depth+1, w.pairs(from, pair))
+	return w.leaf(where, p, bounds{}, depth+1, w.pairs(from, onPair))
 }
 
 // pairs returns a leafFunc that passes a bucket's elements to the given callback. The leafFunc also walks nested buckets, to

@@ -52,7 +52,7 @@ Set auth=managed to use the host's managed identity, or auth=cli to use your az 
 		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. If the whole container already " +
 			"has an immutability policy, etcdha cannot detect that policy",
 	},
-	Parse: func(u *url.URL) (short, place string, err error) {
+	Parse: func(u *url.URL) (shortURL, placeURL string, err error) {
 		s, err := parse(u)
 		return s.String(), s.place(), err
 	},

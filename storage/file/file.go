@@ -45,7 +45,7 @@ type Store struct {
 var Kind = storage.Kind{
 	Scheme:  "file",
 	Example: "/var/backups/etcd",
-	Parse: func(u *url.URL) (short, place string, err error) {
+	Parse: func(u *url.URL) (shortURL, placeURL string, err error) {
 		dir, err := directory(u)
 		return urlOf(dir), urlOf(dir), err
 	},

@@ -43,7 +43,7 @@ ETCDHA_S3_REGION. Credentials are found in the usual places: in AWS_ACCESS_KEY_I
 AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance role.`,
 		Lock: "lock-mode=COMPLIANCE&lock-for=30d; the bucket needs Object Lock, and the credentials need s3:GetObjectRetention",
 	},
-	Parse: func(u *url.URL) (short, place string, err error) {
+	Parse: func(u *url.URL) (shortURL, placeURL string, err error) {
 		s, err := Parse(u)
 		return s.String(), s.place().String(), err
 	},

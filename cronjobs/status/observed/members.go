@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/membership/controlplane"
 )
 
-// Members copies the state of the members from o to seen. The parameter local is the ID of the member on this host, or 0.
-func Members(o *membership.Observation, local uint64, seen *status.Observation) {
+// Members copies the state of the members from o to seen. localID is the ID of the member on this host, or 0.
+func Members(o *membership.Observation, localID uint64, seen *status.Observation) {
 	seen.ID = fmt.Sprintf("%x", o.ClusterID)
 	seen.Revision = o.Revision()
 	seen.Quorum = o.HasQuorum
@@ -22,7 +22,7 @@ func Members(o *membership.Observation, local uint64, seen *status.Observation) 
 	// Members that are missing from etcd's member list are reported as findings instead.
 	for _, listed := range o.Listed() {
 		m := member(o, listed)
-		m.Local = local != 0 && uint64(listed.ID) == local
+		m.Local = localID != 0 && uint64(listed.ID) == localID
 		seen.Members = append(seen.Members, m)
 	}
 

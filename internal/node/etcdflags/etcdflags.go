@@ -101,17 +101,16 @@ func Complete(args []string) bool {
 	return named && !file
 }
 
-// Setting returns the effective value of a flag for an etcd with this command line. The parameter unset is etcd's
-// default, which Setting returns if the flag is absent. Setting returns "" if the value may come from the environment or
-// a configuration file.
-func Setting(args []string, name, unset string) string {
+// Setting returns the effective value of a flag for an etcd with this command line. It returns etcdDefault if the flag is
+// absent, and "" if the value may come from the environment or a configuration file.
+func Setting(args []string, name, etcdDefault string) string {
 	value, set := Value(args, name)
 	_, file := Value(args, "config-file") // with this flag, etcd ignores all other flags and variables
 	switch {
 	case set && !file:
 		return value
 	case Complete(args):
-		return unset
+		return etcdDefault
 	}
 	return ""
 }

@@ -127,19 +127,19 @@ func (c Commands) StillFull() string {
 		"or stop what writes them, delete them, and compact again: etcdctl del --prefix PREFIX"
 }
 
-// Remedy returns the advice for a finding of package membership, identified by its code. The parameter usual is the
-// default advice. If an installer manages the members, Remedy may replace or extend that advice.
-func (c Commands) Remedy(code, usual string) string {
+// Remedy returns the advice for a finding of package membership, identified by its code. Normally, that is defaultAdvice. If
+// an installer manages the members, Remedy may replace or extend that advice.
+func (c Commands) Remedy(code, defaultAdvice string) string {
 	i := c.manager
 	if i == nil {
-		return usual
+		return defaultAdvice
 	}
 
 	if code == finding.QuorumLost {
 		return advice.StartMajority + "\notherwise, " + QuorumHint(i.RecoverHint())
 	}
 	if c.InPods() {
-		return remedyInPods(code, usual)
+		return remedyInPods(code, defaultAdvice)
 	}
 
 	switch code {
@@ -150,9 +150,9 @@ func (c Commands) Remedy(code, usual string) string {
 	}
 
 	if code == finding.ZoneQuorum || slices.Contains(wrongData, code) {
-		usual += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
+		defaultAdvice += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
 	}
-	return usual
+	return defaultAdvice
 }
 
 // wrongData lists the findings about a member that has other data than the rest.

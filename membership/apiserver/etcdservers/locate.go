@@ -50,16 +50,16 @@ func (f *File) locate(decode func(source) (*File, error)) {
 
 // setLocation records the file and byte offset of the server list.
 //
-// The argument named changed is f's configuration, parsed again after an edit of the server list. If an environment
-// variable has different values in f and in changed, that variable holds the list.
-func (f *File) setLocation(h candidate, at int, changed *File) {
+// editedFile is f's configuration, parsed again after an edit of the server list. If an environment variable has different
+// values in f and in editedFile, that variable holds the list.
+func (f *File) setLocation(h candidate, at int, editedFile *File) {
 	f.candidate = h
 	f.offset = at
 	f.Path = h.path
 	f.Form = h.form
 
 	for name, value := range f.variables {
-		if changed.variables[name] == value {
+		if editedFile.variables[name] == value {
 			continue
 		}
 		f.Where = name

@@ -173,11 +173,11 @@ func (l *Line) Repeat(flags ...string) string {
 	return s
 }
 
-// OneArg returns the only positional argument. Unless there is exactly one and it is not empty, OneArg returns a usage
-// error. The parameter "what" describes the expected argument in that error.
-func (l *Line) OneArg(what string) (string, error) {
+// OneArg returns the only positional argument. Unless there is exactly one and it is not empty, OneArg returns a usage error
+// that includes argDescription.
+func (l *Line) OneArg(argDescription string) (string, error) {
 	if len(l.Args) != 1 || l.Args[0] == "" {
-		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, what), "%s --help", l.Name)
+		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, argDescription), "%s --help", l.Name)
 	}
 	return l.Args[0], nil
 }

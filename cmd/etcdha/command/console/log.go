@@ -11,10 +11,10 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// NewLog returns a log that writes key=value lines to a screen. If the parameter named plain is true, the log writes sentences
-// for people instead.
-func NewLog(w io.Writer, plain bool, o *slog.HandlerOptions) *slog.Logger {
-	if plain {
+// NewLog returns a log that writes key=value lines to a screen. If asSentences is true, the log writes sentences for people
+// instead.
+func NewLog(w io.Writer, asSentences bool, o *slog.HandlerOptions) *slog.Logger {
+	if asSentences {
 		return slog.New(plainHandler{w: w, level: o.Level})
 	}
 	return slog.New(slog.NewTextHandler(Verbatim(w), o))

@@ -116,25 +116,25 @@ var defaultElection = daemon.Election{
 	Retry: election.DefaultRetryPeriod,
 }
 
-// NewService returns a daemon that runs inside another command. This daemon takes no part in the election among the
-// daemons, and logs only warnings. The parameter "single" selects one job to run, and may be nil.
-func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Service, error) {
+// NewService returns a daemon that runs inside another command. This daemon takes no part in the election among the daemons,
+// and logs only warnings. singleRun selects one job to run, and may be nil.
+func NewService(c *cmdline.Call, file string, singleRun *config.Run) (*daemon.Service, error) {
 	options, err := (&serviceOptions{config: file, election: defaultElection}).complete(c)
 	if err != nil {
 		return nil, err
 	}
 
 	options.Elect = false
-	options.Single = single
+	options.Single = singleRun
 	options.Jobs.Log = console.NewLog(c.Stderr, c.PlainLog, &slog.HandlerOptions{Level: slog.LevelWarn})
 	options.Load = func() (*config.File, error) {
-		f, err := config.Read(file, config.Options{Run: single})
+		f, err := config.Read(file, config.Options{Run: singleRun})
 		if err != nil {
 			return nil, err
 		}
 
 		endpoints.Fit(f, file == option.DefaultConfig)
-		for i := 0; single != nil && i < len(f.Clusters); i++ {
+		for i := 0; singleRun != nil && i < len(f.Clusters); i++ {
 			// A single run of a job cannot write a change log. Turn the change log off, so that the daemon does not warn
 			// about this.
 			f.Clusters[i].Capture = nil

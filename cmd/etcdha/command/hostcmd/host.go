@@ -169,10 +169,10 @@ func reportStarted(c *cmdline.Call, err error) error {
 }
 
 // programs returns the programs that the command's arguments name, in the order in which they are stopped: the apiserver
-// before etcd. The parameter "others" lists further valid arguments, which the caller has to handle itself.
-func programs(ctx context.Context, c *cmdline.Call, others ...string) (all []*host.Program, err error) {
+// before etcd. otherArgs lists further valid arguments, which the caller has to handle itself.
+func programs(ctx context.Context, c *cmdline.Call, otherArgs ...string) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
-		if !slices.Contains(append(others, etcd, apiServer, events), arg) {
+		if !slices.Contains(append(otherArgs, etcd, apiServer, events), arg) {
 			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "run %s %s, or run %[1]s %[3]s", c.Name, etcd, apiServer)
 		}
 	}

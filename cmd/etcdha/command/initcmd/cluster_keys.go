@@ -115,14 +115,14 @@ func apiServersOf(ctx context.Context, c config.Cluster) (all []string) {
 }
 
 // withKeys filters the given hosts. If the configuration includes control-plane files in the backups, withKeys keeps only
-// the hosts that are control-plane nodes. Otherwise, it keeps all hosts. The parameter "own" is the peer address of this
-// host's etcd member.
-func withKeys(ctx context.Context, c config.Cluster, own string, hosts []string) []string {
+// the hosts that are control-plane nodes. Otherwise, it keeps all hosts. ownAddress is the peer address of this host's etcd
+// member.
+func withKeys(ctx context.Context, c config.Cluster, ownAddress string, hosts []string) []string {
 	nodes := apiServersOf(ctx, c)
 	isNode := func(name string) bool { return host.IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), nodes) }
 	// If this host's peer address is not the address of any apiserver, etcd may use a separate network. Comparing addresses
 	// then cannot identify the control-plane nodes, so keep all hosts.
-	if len(c.WithFiles) == 0 || !isNode(own) {
+	if len(c.WithFiles) == 0 || !isNode(ownAddress) {
 		return hosts
 	}
 	return slices.DeleteFunc(hosts, func(name string) bool { return !isNode(name) })

@@ -317,10 +317,10 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 // change runs the membership steps that lead to goal. If a step is refused, the error is marked as retryable, because the
 // cause may be temporary. For example, another host may be joining at the same time.
 //
-// The parameter "backups" configures the backup after the change. The caller passes nil if another change follows.
-func (j *joiner) change(ctx context.Context, goal membership.Goal, backups *backupOptions, shows ...quorum.Kind) error {
+// backupOpts configures the backup after the change. The caller passes nil if another change follows.
+func (j *joiner) change(ctx context.Context, goal membership.Goal, backupOpts *backupOptions, shows ...quorum.Kind) error {
 	err := (&memberChange{
-		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows, backups: backups,
+		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows, backups: backupOpts,
 		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
 	}).run(ctx)
 

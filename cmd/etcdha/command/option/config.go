@@ -35,15 +35,15 @@ func HasDefaultConfig() bool {
 // recovery. If a certificate setting has a placeholder, this host's own certificate is used instead.
 func ReadConfig(path string) (*config.File, error) { return readConfig(path, path == DefaultConfig) }
 
-// readConfig implements [ReadConfig]. The parameter isOfService is true if the file is the configuration of the etcdha
-// systemd service on this host. readConfig passes that parameter on to [endpoints.Fit].
-func readConfig(path string, isOfService bool) (*config.File, error) {
+// readConfig implements [ReadConfig]. isServiceConfig is true if the file is the configuration of the etcdha systemd service
+// on this host. readConfig passes it on to [endpoints.Fit].
+func readConfig(path string, isServiceConfig bool) (*config.File, error) {
 	f, err := config.Read(path, config.Options{}.OrPlaceholders())
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, daemon.Titled(err))
 	}
 
-	endpoints.Fit(f, isOfService)
+	endpoints.Fit(f, isServiceConfig)
 	for i := range f.Clusters {
 		if c := &f.Clusters[i]; isUnknown(c.CACert, c.Cert, c.Key) {
 			own := hostConnection()

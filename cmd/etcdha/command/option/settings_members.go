@@ -18,13 +18,13 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// addMembers records in r which members the command would connect to if there were no configuration file. The parameter
-// "etcd" holds the command's connection flags. It is nil for a command that works on the local host.
-func (r *request) addMembers(ctx context.Context, c *cmdline.Call, etcd *Connection) {
-	etcd = cmp.Or(etcd, new(Connection))
-	r.givesMembers = etcd.givesMembers()
+// addMembers records in r which members the command would connect to if there were no configuration file. connFlags holds
+// the command's connection flags. It is nil for a command that works on the local host.
+func (r *request) addMembers(ctx context.Context, c *cmdline.Call, connFlags *Connection) {
+	connFlags = cmp.Or(connFlags, new(Connection))
+	r.givesMembers = connFlags.givesMembers()
 
-	endpoints := sync.OnceValue(func() []string { return etcd.ownEndpoints(ctx, c) })
+	endpoints := sync.OnceValue(func() []string { return connFlags.ownEndpoints(ctx, c) })
 	r.hasMembers = func() bool { return len(endpoints()) > 0 || checkVariables() != nil }
 	r.isLive = func(cluster *config.Cluster) bool {
 		return belongToCluster(ctx, endpoints(), cluster) && !lacksTLS(ctx, endpoints()[0], cluster)

@@ -232,15 +232,15 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	return catalog, err
 }
 
-// Open opens one store. If the parameter named create is true, it creates a missing directory for a first backup.
-func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
+// Open opens one store. If createDir is true, it creates a missing directory for a first backup.
+func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, createDir bool) (storage.Store, error) {
 	o.WarnOfMissingSecret(c, rawURL)
 	open := storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Secrets: o.Secrets(rawURL)}
 	store, err := callStore(ctx, c.Log, rawURL, answerTimeout, func(context.Context) (storage.Store, error) {
-		return kinds.Open(ctx, o.WithParams(rawURL), create, open)
+		return kinds.Open(ctx, o.WithParams(rawURL), createDir, open)
 	})
 
-	if err == nil && create {
+	if err == nil && createDir {
 		exposed.Warn(c.Log, store.String())
 		// An older version of etcdha may have taken a mistyped S3 URL for a path, and created a local directory with that
 		// name.

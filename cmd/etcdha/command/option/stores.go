@@ -18,9 +18,9 @@ import (
 )
 
 // OpenAll opens all stores, and prepares each for reading with [Store.FindBackups]. It is only for commands that delete
-// nothing. It fails only if no store can be opened. The parameter "limit" is the timeout for each request to a store; see
+// nothing. It fails only if no store can be opened. requestTimeout limits each request to a store; see
 // [source.Stores.Limit].
-func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duration) (*source.Stores, error) {
+func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, requestTimeout time.Duration) (*source.Stores, error) {
 	if err := o.CheckGiven(); err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duratio
 	keys.Log = c.Log
 	o.WarnOfOthers(c)
 
-	stores := &source.Stores{Limit: limit, Log: c.Log}
+	stores := &source.Stores{Limit: requestTimeout, Log: c.Log}
 	err = stores.Add(ctx, o.URLs.Value(), func(ctx context.Context, url string) (_ *snapshot.Catalog, err error) {
 		catalog := *keys
 		catalog.Store, err = o.Open(ctx, c, url, false)

@@ -79,8 +79,8 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 }
 
 // Save calls [snapshot.Save]. It adds files from this host to the backup, and also the daemon's configuration and secrets.
-// The parameter "endpoints" lists the client URLs of the cluster that s.Member belongs to.
-func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []string) (*snapshot.Saved, error) {
+// clientURLs are the endpoints of the cluster that s.Member belongs to.
+func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, clientURLs []string) (*snapshot.Saved, error) {
 	if !w.areTyped && (len(s.Catalogs) == 0 || s.Seal.Recipients == nil) {
 		return snapshot.Save(ctx, s)
 	}
@@ -89,7 +89,7 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 	s.Files, filesErr = w.contents.ReadFiles()
 	fails := w.Fails && w.settings.isRequired
 	if s.Files != nil {
-		if foreign := w.contents.CheckOwner(ctx, s.Member.Status.Header.ClusterId, endpoints); foreign != nil {
+		if foreign := w.contents.CheckOwner(ctx, s.Member.Status.Header.ClusterId, clientURLs); foreign != nil {
 			s.Files = nil
 			filesErr = foreign
 			fails = w.Fails

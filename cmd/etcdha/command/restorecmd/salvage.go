@@ -130,10 +130,10 @@ func (o *salvageOptions) checkHasBackups(c *cmdline.Call, plan *option.Salvage) 
 		"check the URL of --store, and --cluster. To save into a new store, pass --encrypt-to, and omit --identity")
 }
 
-// repeat returns this command line with its data directories and its store, encryption and signing flags. The parameter
-// "more" names further flags to repeat.
-func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, more ...string) string {
-	flags := c.Repeat(more...) + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
+// repeat returns this command line with its data directories and its store, encryption and signing flags. It also repeats
+// extraFlags.
+func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, extraFlags ...string) string {
+	flags := c.Repeat(extraFlags...) + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
 	if c.IsTyped("store") && o.wouldBePlain(newest) {
 		flags += " --encrypt-to RECIPIENT"
 	}

@@ -132,18 +132,17 @@ func (in *content) printIfSuspicious(w io.Writer, flags string) {
 	}
 }
 
-// printSuspicious warns that backup b is suspicious, and prints what to do. The parameter "trusted" is the last trusted
-// backup, or nil.
-func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
+// printSuspicious warns that backup b is suspicious, and prints what to do. lastTrusted is nil if no backup is trusted.
+func printSuspicious(w io.Writer, b, lastTrusted *snapshot.Backup, flags string) {
 	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. ", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
-	if !b.HasLostKubernetes(trusted) {
+	if !b.HasLostKubernetes(lastTrusted) {
 		console.Printf(w, "If this change is expected, accept the backup:\n")
 		console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
 		return
 	}
 
 	what := "has lost data that Kubernetes needs"
-	if b.WasBootstrappedSince(trusted) {
+	if b.WasBootstrappedSince(lastTrusted) {
 		what = "was bootstrapped again, or was reverted"
 	}
 	console.Printf(w, "The cluster %s. Only if that was intended, run:\n", what)
