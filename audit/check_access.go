@@ -20,12 +20,12 @@ var accessChecks = []Check{
 		Why:   "If an apiserver is not ready, requests to it fail, and the other apiservers have to carry its load."},
 	{ID: "webhooks", Topic: topicAccess, judge: judgeWebhooks,
 		Title: "every admission webhook that can reject requests is responding",
-		Why: "While such a webhook is down, all matching requests fail. If the webhook matches all objects, nodes and leaders " +
-			"also cannot renew their leases."},
+		Why: "While such a webhook is down, all matching requests fail. " +
+			"If the webhook matches all objects, nodes and leaders also cannot renew their leases."},
 	{ID: "api-endpoint", Topic: topicAccess, judge: judgeClients,
 		Title: "kubeconfigs use an API address that keeps working if a node fails",
-		Why: "A kubeconfig with the address of one apiserver stops working when that node fails, even if the other apiservers are " +
-			"still running."},
+		Why: "A kubeconfig with the address of one apiserver stops working when that node fails, " +
+			"even if the other apiservers are still running."},
 	{ID: "kubelet-endpoint", Topic: topicAccess, judge: judgeKubelets,
 		Title: "every kubelet uses an API address that keeps working if another node fails",
 		Why:   "If a kubelet cannot reach its apiserver, the node becomes NotReady. After five minutes, the node's Pods are evicted."},
@@ -34,8 +34,8 @@ var accessChecks = []Check{
 		Why:   "With an expired certificate, no client can connect."},
 	{ID: "client-certificates", Topic: topicAccess, judge: judgeCredentials,
 		Title: "no component's client certificate expires within 30 days",
-		Why: "Components with expired certificates cannot connect to the apiserver or to etcd. kubeadm's certificates are valid for " +
-			"a year, and all expire on the same day."},
+		Why: "Components with expired certificates cannot connect to the apiserver or to etcd. " +
+			"kubeadm's certificates are valid for a year, and all expire on the same day."},
 }
 
 // serverCauses lists the checks whose findings can explain why an apiserver is down.
@@ -138,8 +138,9 @@ func (o *observation) judgeAddresses(r *Result, clients []client) {
 		}
 
 		if o.mayBeBalancer() && at == o.servers[0].host() {
-			r.needs("proof that %s is a load balancer: the Service default/kubernetes lists only this address, "+
-				"and the address does not belong to any node", at)
+			r.needs(
+				"proof that %s is a load balancer: the Service default/kubernetes lists only this address, and the address does not belong to any node",
+				at)
 			continue
 		}
 

@@ -50,8 +50,8 @@ var backupChecks = []Check{
 		Why:   "An attacker who obtains these credentials would delete the backups first."},
 	{ID: "backup-keys", Topic: topicBackups, judge: judgeKeys,
 		Title: "a backup outside of this host includes the control plane's files (--with-files kubeadm)",
-		Why: "A restored cluster needs its CAs, service-account keys and encryption configuration. Without them, Secrets cannot be " +
-			"decrypted, and certificates and tokens are invalid. To see the files in a backup, run etcdha restore files."},
+		Why: "A restored cluster needs its CAs, service-account keys and encryption configuration. Without them, Secrets cannot be decrypted, " +
+			"and certificates and tokens are invalid. To see the files in a backup, run etcdha restore files."},
 }
 
 // Age limits for the newest verified backup, the newest rehearsed backup and the last recovery dry run. The first two
@@ -221,8 +221,7 @@ func judgeElsewhere(o *observation, r *Result) {
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
-		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, "+
-			"unless they are on a volume that survives the host")
+		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, unless they are on a volume that survives the host")
 	case b == nil:
 		r.fail(remedy, "all backups are stored on this host: they will be lost with the host")
 	case !o.isCurrent(b):
@@ -295,8 +294,8 @@ func judgeWriter(o *observation, r *Result) {
 	stores := o.currentStores()
 	for _, s := range stores {
 		if !s.directory && s.pruner == "" { // it is unknown whether this store allows deletion
-			r.needs("the permissions of the backup credentials: run etcdha storage check '%s' with those credentials to see whether "+
-				"they can delete backups", s.URL)
+			r.needs("the permissions of the backup credentials: "+
+				"run etcdha storage check '%s' with those credentials to see whether they can delete backups", s.URL)
 			return
 		}
 	}

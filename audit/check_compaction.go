@@ -36,8 +36,8 @@ func judgeCompaction(o *observation, r *Result) {
 	o.etcdProcesses(r)
 
 	if r.Verdict == Passed {
-		r.fail(remedy, "compaction is disabled, so etcd's database keeps growing: --etcd-compaction-interval is 0, and "+
-			"--auto-compaction-retention is not set")
+		r.fail(remedy,
+			"compaction is disabled, so etcd's database keeps growing: --etcd-compaction-interval is 0, and --auto-compaction-retention is not set")
 	}
 }
 

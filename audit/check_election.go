@@ -209,8 +209,8 @@ func judgeElectionMargins(o *observation, r *Result) {
 			case assumed:
 				r.needs("etcd's --election-timeout, to compare it with --leader-elect-renew-deadline")
 			case e.renew < pause:
-				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s. Set --leader-elect-lease-duration to more than "+
-					"the renew deadline plus the retry period", pause),
+				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s. "+
+					"Set --leader-elect-lease-duration to more than the renew deadline plus the retry period", pause),
 					"%s on %s gives up leadership if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name,
 					c.node,
 					e.renew, pause).on(c.node)

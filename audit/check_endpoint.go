@@ -22,8 +22,8 @@ var endpointChecks = []Check{
 		Why:   "If the only load balancer fails, no client can connect, even if all apiservers are running."},
 	{ID: "endpoint-certificate", Topic: topicAccess, judge: judgeEndpointCertificate,
 		Title: "every apiserver's certificate is valid for the shared API address",
-		Why: "Clients reject a certificate that does not include the shared API address. The error appears only when the load balancer " +
-			"selects that apiserver."},
+		Why: "Clients reject a certificate that does not include the shared API address. " +
+			"The error appears only when the load balancer selects that apiserver."},
 }
 
 // hasEndpoint reports whether a shared API address is known. If not, it marks the check as not checked.
@@ -75,8 +75,9 @@ func judgeEndpoint(o *observation, r *Result) {
 	// address. It does tell if the address is on a host that runs no apiserver, because such an address must belong to a
 	// load balancer.
 	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""):
-		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
-			"IP, with a load balancer that has only one backend, or with a load balancer that terminates TLS", e.dialed, e.address)
+		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. "+
+			"This happens with a virtual IP, with a load balancer that has only one backend, or with a load balancer that terminates TLS",
+			e.dialed, e.address)
 	case len(hidden) == reachable-e.servers:
 		for _, s := range hidden {
 			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
@@ -186,8 +187,8 @@ func judgeRedundant(o *observation, r *Result) {
 	case o.endpointNode() != "": // the endpoint-servers check reports this case
 		r.needs(sharedAddressNote)
 	case host != "":
-		r.fail("run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): "+
-			"docs/loadbalancer.md",
+		r.fail(
+			"run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): docs/loadbalancer.md",
 			"%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
 	// The address is redundant. If a host fails, clients try the next IP address, or another host takes over the virtual
 	// IP.

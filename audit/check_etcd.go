@@ -18,8 +18,8 @@ const topicEtcd = "etcd"
 var etcdChecks = []Check{
 	{ID: "etcd-cluster", Topic: topicEtcd, judge: judgeCluster,
 		Title: "all etcd servers belong to the same cluster and share its history",
-		Why: "An etcd that starts with its old flags on an empty disk bootstraps a cluster of its own. An apiserver that uses this " +
-			"etcd serves empty or outdated data."},
+		Why: "An etcd that starts with its old flags on an empty disk bootstraps a cluster of its own. " +
+			"An apiserver that uses this etcd serves empty or outdated data."},
 	{ID: "etcd-quorum", Topic: topicEtcd, judge: judgeQuorum,
 		Title: "etcd survives the failure of a member",
 		Why:   "Without a majority of its voters, etcd accepts no writes, and neither does Kubernetes."},
@@ -31,8 +31,8 @@ var etcdChecks = []Check{
 		Why:   "A member that is lagging, unreachable or no longer running cannot help maintain quorum when another member fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeDiskLoss,
 		Title: "etcd does not start automatically after losing its data",
-		Why: "On an empty disk, etcd can bootstrap a new, empty cluster that has the old cluster's ids, so Kubernetes looks empty. If " +
-			"--initial-cluster lists the other members (as after kubeadm join), the member can vote although it has lost its raft log."},
+		Why: "On an empty disk, etcd can bootstrap a new, empty cluster that has the old cluster's ids, so Kubernetes looks empty. " +
+			"If --initial-cluster lists the other members (as after kubeadm join), the member can vote although it has lost its raft log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
 		Why:   "While an alarm is active, etcd accepts no writes."},
@@ -41,8 +41,9 @@ var etcdChecks = []Check{
 		Why:   "A database that reaches its quota stops all writes."},
 	{ID: "etcd-disks", Topic: topicEtcd, judge: judgeDisks,
 		Title: "etcd writes a change within 100 ms",
-		Why: "Every change in Kubernetes waits until a majority of the members has it on disk. If a write takes longer than a " +
-			"heartbeat interval, then etcd can lose its leader under load. So can kube-controller-manager and kube-scheduler."},
+		Why: "Every change in Kubernetes waits until a majority of the members has it on disk. " +
+			"If a write takes longer than a heartbeat interval, then etcd can lose its leader under load. " +
+			"So can kube-controller-manager and kube-scheduler."},
 	{ID: "etcd-compaction", Topic: topicEtcd, judge: judgeCompaction,
 		Title: "old revisions are removed from the databases",
 		Why:   "Without compaction, each change makes the databases larger, until they reach their quota and all writes stop."},
@@ -51,15 +52,15 @@ var etcdChecks = []Check{
 		Why:   "A half-finished upgrade keeps the cluster at the lower version. Some versions bring back removed members, or make a learner a voter, during an upgrade."},
 	{ID: "etcd-settings", Topic: topicEtcd, judge: judgeEtcdSettings,
 		Title: "all members have the same settings",
-		Why: "All writes stop when one member reaches its quota. Elections, compaction and the request size limit depend on which " +
-			"member is the leader or handles the request."},
+		Why: "All writes stop when one member reaches its quota. " +
+			"Elections, compaction and the request size limit depend on which member is the leader or handles the request."},
 	{ID: "etcd-tls", Topic: topicEtcd, judge: judgePorts,
 		Title: "etcd requires certificates from clients and peers",
 		Why:   "If no certificate is required, anyone who can reach etcd can read every Secret and delete the cluster."},
 	{ID: "etcd-listen", Topic: topicEtcd, judge: judgeListen,
 		Title: "etcd listens where other hosts need it, and uses TLS except on loopback",
-		Why: "A port without TLS is exposed even if etcd does not advertise it. Other hosts cannot reach a member that listens only " +
-			"on loopback."},
+		Why: "A port without TLS is exposed even if etcd does not advertise it. " +
+			"Other hosts cannot reach a member that listens only on loopback."},
 	{ID: "etcd-certificates", Topic: topicEtcd, judge: judgePortCertificates,
 		Title: "no etcd certificate expires within 30 days",
 		Why:   "Members with expired certificates cannot connect to each other, and the apiservers cannot connect to etcd."},
@@ -195,8 +196,8 @@ func judgeQuorum(o *observation, r *Result) {
 		f := failure{observation: o, lost: []string{p.name}}
 		f.findMembers()
 		if len(f.members) > 1 && f.etcdCost().Effect == Stops {
-			r.fail("run each member on a separate host: docs/membership.md", "%s has %d of %d members: etcd will lose quorum if that "+
-				"host fails", p.name, len(f.members), len(o.etcd.Members)).on(p.name)
+			r.fail("run each member on a separate host: docs/membership.md", "%s has %d of %d members: etcd will lose quorum if that host fails",
+				p.name, len(f.members), len(o.etcd.Members)).on(p.name)
 		}
 	}
 }
@@ -257,9 +258,8 @@ func judgePorts(o *observation, r *Result) {
 		case p.cert == nil:
 			r.needs("a response from %s at %s", p.member, p.url)
 		case !p.refused:
-			r.needs("proof that %s refuses clients without a certificate at %s: the port cannot be tested because "+
-				"it does not serve HTTP (is "+
-				"--listen-client-http-urls set?)", p.member, p.url)
+			r.needs("proof that %s refuses clients without a certificate at %s: "+
+				"the port cannot be tested because it does not serve HTTP (is --listen-client-http-urls set?)", p.member, p.url)
 		}
 	}
 }
@@ -319,8 +319,9 @@ func judgeServers(o *observation, r *Result) {
 		case known == 0 && o.hasReadyServer(c.node): // the apiserver reaches etcd through a load balancer or another network
 			r.needs("to know which members --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0:
-			r.down(rewireRemedy+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s is not using any current etcd member: "+
-				"--etcd-servers=%s lists only removed or unknown members", c.node, value).on(c.node)
+			r.down(rewireRemedy+" --endpoints="+strings.Join(choice.Servers, ","),
+				"kube-apiserver on %s is not using any current etcd member: --etcd-servers=%s lists only removed or unknown members",
+				c.node, value).on(c.node)
 		case apiserver.SameServers(current, choice.Servers):
 		case known == 1:
 			r.fail(rewireRemedy, "kube-apiserver on %s depends on a single etcd member: it has --etcd-servers=%s, but should have %s",

@@ -16,8 +16,7 @@ func judgeCluster(o *observation, r *Result) {
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
 		r.down("query each apiserver: kubectl get nodes --server https://ADDRESS:6443\nif an apiserver lists no nodes, "+
 			"stop the etcd that this apiserver uses: docs/disasters.md",
-			"Kubernetes has no nodes, although a kubelet is running on this host: an apiserver is using an etcd that does not have "+
-				"your data")
+			"Kubernetes has no nodes, although a kubelet is running on this host: an apiserver is using an etcd that does not have your data")
 	}
 }
 

@@ -68,8 +68,8 @@ func (p port) judgeName(o *observation, r *Result, host, clientNote string) {
 		r.needs("the certificate of %s at %s", p.member, p.url)
 	case p.cert.VerifyHostname(host) != nil:
 		r.fail("issue a certificate that is also valid for "+host+", and restart etcd: "+o.commands().Restart()+"\n"+
-			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. Remove etcd/"+file+".crt and "+
-			"etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
+			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. "+
+			"Remove etcd/"+file+".crt and etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
 			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, clientNote)
 	}
 }

@@ -17,8 +17,8 @@ var keyChecks = []Check{
 		Why:   "An apiserver returns 401 Unauthorized if it lacks the key that signed a Pod's token."},
 	{ID: "ca-certificates", Topic: topicKeys, judge: judgeAuthorities,
 		Title: "no control-plane CA expires within 180 days",
-		Why: "When a CA expires, all certificates that it has signed become invalid. kubeadm's CAs are valid for ten years, and " +
-			"nothing renews them."},
+		Why: "When a CA expires, all certificates that it has signed become invalid. " +
+			"kubeadm's CAs are valid for ten years, and nothing renews them."},
 }
 
 // groupServers groups apiservers by the result of value. It returns the largest group and the remaining groups. In a
@@ -110,8 +110,8 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 			r.down(remedy, "the apiserver on %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
 				failed, theirs).on(hostsOf(own)...)
 		} else {
-			r.warn(remedy, "the apiservers on %s and on %s have different encryption configurations: they may be unable to read each "+
-				"other's data", hosts, theirs).on(hostsOf(own)...)
+			r.warn(remedy, "the apiservers on %s and on %s have different encryption configurations: they may be unable to read each other's data",
+				hosts, theirs).on(hostsOf(own)...)
 		}
 	}
 }
@@ -131,8 +131,9 @@ func judgeAccountKeys(o *observation, r *Result) {
 			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: some tokens may get 401 Unauthorized. "+
 				"The keys should differ only during a key rotation", hosts, theirs).on(hostsOf(own)...)
 		} else {
-			r.down(remedy, "the apiservers on %s and on %s have different service-account keys: they reject each other's tokens with "+
-				"401 Unauthorized", hosts, theirs).on(hostsOf(own)...)
+			r.down(remedy,
+				"the apiservers on %s and on %s have different service-account keys: they reject each other's tokens with 401 Unauthorized",
+				hosts, theirs).on(hostsOf(own)...)
 		}
 	}
 }

@@ -30,8 +30,8 @@ var nodeChecks = []Check{
 		Why:   "User workloads can use up the memory, the CPU or the disk that etcd and the apiserver need."},
 	{ID: "version-skew", Topic: topicNodes, judge: judgeSkew,
 		Title: "the component versions are within the supported version skew",
-		Why: "The apiservers may be at most one minor version apart. A kubelet may be up to three minor versions older than the " +
-			"apiservers, but never newer."},
+		Why: "The apiservers may be at most one minor version apart. " +
+			"A kubelet may be up to three minor versions older than the apiservers, but never newer."},
 	{ID: "settings-differ", Topic: topicNodes, judge: judgeSettings,
 		Title: "the components have the same settings on every node",
 		Why:   "If the settings differ between nodes, the cluster behaves differently after a failover."},

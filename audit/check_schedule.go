@@ -30,8 +30,8 @@ func judgeScheduled(o *observation, r *Result) {
 	}
 
 	if len(r.Findings) == 0 && !o.lacks(r, backups) {
-		r.needs("the backup schedule: the store shows no daemon activity, and no CronJob, cron job or systemd timer for backups was " +
-			"found. Run etcdha on the host that takes the backups")
+		r.needs("the backup schedule: the store shows no daemon activity, and no CronJob, cron job or systemd timer for backups was found. " +
+			"Run etcdha on the host that takes the backups")
 	}
 }
 
@@ -47,8 +47,7 @@ func (o *observation) recordedSchedules() []schedule {
 		found := schedule{name: "the daemon on " + s.lastSave.Instance}
 		if s.lastSave.Slot.Before(o.expectedBackup()) {
 			found.paused = "its last run was " + status.Age(o.at.Sub(s.lastSave.Slot)) + " ago"
-			found.resume = "make sure that the daemon is running, and check its schedule: etcdha daemon check --config " +
-				"/etc/etcdha/config.yaml"
+			found.resume = "make sure that the daemon is running, and check its schedule: etcdha daemon check --config /etc/etcdha/config.yaml"
 		}
 		all = append(all, found)
 	}

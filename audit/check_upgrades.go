@@ -17,23 +17,22 @@ const topicUpgrades = "upgrades"
 var upgradeChecks = []Check{
 	{ID: "upgrade-release", Topic: topicUpgrades, judge: judgeUpgradeRelease,
 		Title: "every member's patch release is recent enough for the next etcd upgrade",
-		Why: "After an upgrade from an old 3.5 patch release to 3.6, removed members can reappear and voters can become learners " +
-			"again. A 3.7 member may not work together with members that run an old 3.6 patch release."},
+		Why: "After an upgrade from an old 3.5 patch release to 3.6, removed members can reappear and voters can become learners again. " +
+			"A 3.7 member may not work together with members that run an old 3.6 patch release."},
 	{ID: "upgrade-members", Topic: topicUpgrades, judge: judgeUpgradeMembers,
 		Title: "the member list in etcd's database matches the running cluster",
-		Why: "etcd 3.5 stores its members in two places, and the two lists can differ. Version 3.5 reads one list, and version 3.6 " +
-			"reads the other."},
+		Why: "etcd 3.5 stores its members in two places, and the two lists can differ. " +
+			"Version 3.5 reads one list, and version 3.6 reads the other."},
 	{ID: "upgrade-flags", Topic: topicUpgrades, judge: judgeUpgradeFlags,
 		Title: "the next etcd version accepts all flags in use",
 		Why:   "After an upgrade, a member does not start if it uses a flag that was removed."},
 	{ID: "upgrade-v2-keys", Topic: topicUpgrades, judge: judgeV2Keys,
 		Title: "etcd holds no data from the old v2 API",
-		Why: "etcd 3.6 does not start if v2 keys exist. Kubernetes does not use them, but other programs may have left some behind " +
-			"years ago."},
+		Why:   "etcd 3.6 does not start if v2 keys exist. Kubernetes does not use them, but other programs may have left some behind years ago."},
 	{ID: "upgrade-downgrade", Topic: topicUpgrades, judge: judgeDowngrade,
 		Title: "no etcd downgrade is in progress",
-		Why: "Until a downgrade is finished or cancelled, the cluster behaves like the lower version. Restoring a backup taken " +
-			"during a downgrade resumes the downgrade."},
+		Why: "Until a downgrade is finished or cancelled, the cluster behaves like the lower version. " +
+			"Restoring a backup taken during a downgrade resumes the downgrade."},
 }
 
 // upgrade describes the requirements for upgrading a member to the next minor version of etcd.
@@ -135,13 +134,13 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		case i < 0 && wasPromoted:
 		case i < 0:
 			report(remedy,
-				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member "+
-					"again", stored.Name, stored.ID, backup, next.to, will)
+				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member again",
+				stored.Name, stored.ID, backup, next.to, will)
 		case stored.Learner && !o.etcd.Members[i].Learner:
 			name := o.etcd.Members[i].Label() // the learner's entry in the database has no name
 			report(remedy,
-				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it %s be a learner "+
-					"again", name, backup, next.to, will)
+				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it %s be a learner again",
+				name, backup, next.to, will)
 		}
 	}
 }

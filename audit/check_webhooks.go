@@ -35,9 +35,9 @@ func judgeWebhooks(o *observation, r *Result) {
 			continue
 		}
 
-		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it "+
-			"once the Pods are running:\n"+
-			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
+		remedy := fmt.Sprintf(
+			"start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it once the Pods are running:\n"+
+				"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.problem)
 		if !w.all {
 			// This webhook reviews only some resources, so Nodes and leases can still be updated. A finding that names no

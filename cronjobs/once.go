@@ -160,8 +160,9 @@ func lockError(e Elector, holder string, j *job) error {
 
 // alarmError returns the error for a job that cannot run because an etcd alarm blocks the election lock.
 func (c *cluster) alarmError(job jobname.Name) error {
-	return fail.WithHint(fail.Unsafef("cannot run the %s job for cluster %s: the job needs a lock in etcd, "+
-		"but etcd grants no locks while an alarm is active", job, c.config.Name),
+	return fail.WithHint(fail.Unsafef(
+		"cannot run the %s job for cluster %s: the job needs a lock in etcd, but etcd grants no locks while an alarm is active",
+		job, c.config.Name),
 		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
 }
 

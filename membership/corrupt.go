@@ -115,8 +115,8 @@ func (o *Observation) uncomparedLeaderHazard(s Step) *Hazard {
 	}
 
 	h := &Hazard{Step: s, Member: leader.ID,
-		Text: fmt.Sprintf("a CORRUPT alarm is active, and the data on leader %s could not be checked: a new member might copy corrupt "+
-			"data", leader.Label()),
+		Text: fmt.Sprintf("a CORRUPT alarm is active, and the data on leader %s could not be checked: a new member might copy corrupt data",
+			leader.Label()),
 		Remedy: o.dataRemedy()}
 	if right := o.find(o.matchesMajority); right != nil {
 		h.Remedy = advice.MoveLeader(right.Label())

@@ -195,8 +195,7 @@ func (r *run) skipWithdrawal(s Step) (bool, error) {
 				clearAlarmHint)
 	}
 
-	r.withdrawal.warning = "an alarm is active, so the kube-apiservers cannot be notified. " +
-		"Continuing, because the member is already unhealthy"
+	r.withdrawal.warning = "an alarm is active, so the kube-apiservers cannot be notified. Continuing, because the member is already unhealthy"
 	return true, nil
 }
 
@@ -216,8 +215,9 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 	defer cancel()
 
 	if err := r.Apiservers.Readmit(ctx, ids); err != nil {
-		return fmt.Errorf("cannot clear the mark that was set to prepare the removal of %s "+
-			"(the mark tells kube-apiservers to stop using a member): %w", strings.Join(names, ", "), err)
+		return fmt.Errorf(
+			"cannot clear the mark that was set to prepare the removal of %s (the mark tells kube-apiservers to stop using a member): %w",
+			strings.Join(names, ", "), err)
 	}
 	return nil
 }

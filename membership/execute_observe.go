@@ -75,8 +75,7 @@ func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {
 		for _, f := range o.Foreign {
 			if slices.Contains(r.Endpoints, f.Endpoint) {
-				return fail.WithHint(fail.Usagef("the endpoints belong to two clusters: %s is in cluster %x, and others are in cluster "+
-					"%x", f.Endpoint,
+				return fail.WithHint(fail.Usagef("the endpoints belong to two clusters: %s is in cluster %x, and others are in cluster %x", f.Endpoint,
 					f.ClusterID, o.ClusterID),
 					"pass the endpoints of only one cluster. etcdha member status shows which endpoints belong together")
 			}

@@ -195,11 +195,10 @@ func quorumLost(o *Observation) []Finding {
 		words = append(words, fmt.Sprintf("%s (term %d, index %d)", m.Label(), m.Status.RaftTerm, m.Status.RaftIndex))
 	}
 	f.Member = left[0].Label()
-	f.Text = fmt.Sprintf("quorum is lost: too few of the %d voters can reach each other. You can recover from these members, newest "+
-		"first: %s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
+	f.Text = fmt.Sprintf("quorum is lost: too few of the %d voters can reach each other. You can recover from these members, newest first: "+
+		"%s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
 
-	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency " +
-		"--endpoints=" + left[0].Endpoint + "\n" +
+	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency --endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(o.commands.Recover()) + "\n" +
 		"docs/restore.md explains how to restore without ssh"
 	if !o.isElecting() && !o.hasConflictingData() {

@@ -57,8 +57,7 @@ func (o *Observation) explainAlarm(a Alarm) Finding {
 		f.setCommand(disarmAlarms)
 	case a.Type == NoSpace && o.hasSpace(a):
 		s := o.Member(a.MemberID).Status
-		f.Text = fmt.Sprintf("the db on %s is below its quota again (%s of %s), but the cluster accepts no writes until the alarm is "+
-			"disarmed",
+		f.Text = fmt.Sprintf("the db on %s is below its quota again (%s of %s), but the cluster accepts no writes until the alarm is disarmed",
 			label, humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeQuota)))
 		f.setCommand(disarmAlarms)
 	case a.Type == NoSpace:

@@ -138,8 +138,7 @@ func (l *observer) askSeeds(ctx context.Context) error {
 		return nil
 	case len(l.foreign) > 0:
 		f := l.foreign[0]
-		return fail.WithHint(fail.Unsafef("no member of the expected cluster (id %x) is responding; "+
-			"%s belongs to another cluster, with id %x",
+		return fail.WithHint(fail.Unsafef("no member of the expected cluster (id %x) is responding; %s belongs to another cluster, with id %x",
 			l.clusterID, f.Endpoint, f.ClusterID),
 			"stop any etcd that bootstrapped a cluster of its own, and pass the endpoints of running members")
 	}

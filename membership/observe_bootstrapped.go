@@ -54,8 +54,8 @@ func (l *observer) describeBootstrapped(list *List, earlier revisions) string {
 
 	var words []string
 	for _, a := range l.bootstrapped {
-		words = append(words, fmt.Sprintf("%s has lost its data and bootstrapped a cluster of its own: %s is at revision %d, but %s "+
-			"had already reached %d",
+		words = append(words, fmt.Sprintf(
+			"%s has lost its data and bootstrapped a cluster of its own: %s is at revision %d, but %s had already reached %d",
 			list.label(a.id), a.endpoint, a.status.Revision, newest.endpoint, earlier[newest]))
 	}
 	return strings.Join(words, "; ")

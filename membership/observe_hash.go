@@ -59,8 +59,8 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: finding.HashMissing, Member: next.Label(),
-						Text: fmt.Sprintf("%s was skipped, because %s may still be computing its hash. A member pauses writes while it "+
-							"computes a hash, so only one member is asked at a time", next.Label(), m.Label())})
+						Text: fmt.Sprintf("%s was skipped, because %s may still be computing its hash. "+
+							"A member pauses writes while it computes a hash, so only one member is asked at a time", next.Label(), m.Label())})
 				}
 				break
 			}
@@ -181,8 +181,8 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 		if len(byCompaction) > 1 {
 			for _, h := range differing {
 				found = append(found, Finding{Severity: Notice, Code: finding.HashNotComparable, Member: labels(hashes[h], ","),
-					Text: fmt.Sprintf("cannot compare the hash of %s: it was compacted at a different revision (%d) than the other "+
-						"members", labels(hashes[h], " and "), compacted),
+					Text: fmt.Sprintf("cannot compare the hash of %s: it was compacted at a different revision (%d) than the other members",
+						labels(hashes[h], " and "), compacted),
 					Remedy: "try again in a minute"})
 			}
 		}

@@ -78,8 +78,9 @@ func (l *observer) conflict() string {
 		case first == nil:
 			first = a
 		case difference(a.linear, first.linear) != "":
-			return fmt.Sprintf("the endpoints belong to two clusters with the same id: %s is in one, and %s is in the other. "+
-				"The member list of %s differs: %s", first.endpoint, a.endpoint, a.endpoint, difference(a.linear, first.linear))
+			return fmt.Sprintf(
+				"the endpoints belong to two clusters with the same id: %s is in one, and %s is in the other. The member list of %s differs: %s",
+				first.endpoint, a.endpoint, a.endpoint, difference(a.linear, first.linear))
 		}
 	}
 	return ""

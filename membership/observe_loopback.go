@@ -88,9 +88,8 @@ func (o *Observation) Reported() quorum.State {
 	return s
 }
 
-const localOnlyText = "all members advertise loopback addresses, so only the local member can be queried. The state of the others is " +
-	"inferred " +
-	"from its peer connections"
+const localOnlyText = "all members advertise loopback addresses, so only the local member can be queried. " +
+	"The state of the others is inferred from its peer connections"
 
 // errLocalOnly is the error for a change when only the local member can be queried. A change needs the state of every member.
 var errLocalOnly = fail.WithHint(fail.Unsafef(localOnlyText),

@@ -30,8 +30,9 @@ func (n StartedMember) staticPod() (string, error) {
 		return "", fmt.Errorf("cannot generate the static pod for member %s: data directory %s must be an absolute path", n.Name, n.DataDir)
 	}
 	if n.WALDir != "" && path.Dir(n.WALDir) == "/" {
-		return "", fmt.Errorf("cannot generate the static pod for member %s: WAL directory %s must not be directly under /, because "+
-			"the pod has to mount its parent", n.Name, n.WALDir)
+		return "", fmt.Errorf(
+			"cannot generate the static pod for member %s: WAL directory %s must not be directly under /, because the pod has to mount its parent",
+			n.Name, n.WALDir)
 	}
 
 	var volumes, mounts []object

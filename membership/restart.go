@@ -303,8 +303,8 @@ func (o *Observation) checkOutage(m *Member, action string) (warning string, err
 	case left.Voters == 1:
 		return fmt.Sprintf("%s is the only voter: etcd will be unavailable while it %s", m.Label(), action), nil
 	case o.Alarmed(NoSpace):
-		return fmt.Sprintf("without %s there is no quorum: etcd will be unavailable while that member %s. A NOSPACE alarm is already "+
-			"blocking writes",
+		return fmt.Sprintf(
+			"without %s there is no quorum: etcd will be unavailable while that member %s. A NOSPACE alarm is already blocking writes",
 			m.Label(), action), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),

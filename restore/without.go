@@ -43,8 +43,8 @@ func saveValues(ctx context.Context, db *dbfile.File, revision int64, keys [][]b
 
 		name := strings.TrimPrefix(string(r.Key), "/")
 		if !filepath.IsLocal(name) || filepath.Clean(name) != name {
-			return fail.Usagef("key %q cannot be left out of the restore, because it is not a valid file name. etcdha saves the value "+
-				"of each omitted key in a file that is named after the key", r.Key)
+			return fail.Usagef("key %q cannot be left out of the restore, because it is not a valid file name. "+
+				"etcdha saves the value of each omitted key in a file that is named after the key", r.Key)
 		}
 
 		file := filepath.Join(dir, name)

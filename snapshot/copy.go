@@ -80,8 +80,8 @@ func (c *Catalog) existsIn(ctx context.Context, b *Backup, to *Catalog, o CopyOp
 	case existing.DB != b.DB:
 		return false, fail.Verificationf("another backup with the same id exists in the destination")
 	case o.needsEncryption(&Backup{Manifest: existing}):
-		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, but is not encrypted to the "+
-			"requested recipients"), "copy it to another directory or prefix")
+		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, "+
+			"but is not encrypted to the requested recipients"), "copy it to another directory or prefix")
 	}
 
 	err = to.checkPresent(ctx, &Backup{Manifest: existing, prefix: b.prefix})
@@ -112,9 +112,10 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 
 // withLeftoverHint adds a hint to err about how to remove a leftover object that blocks a copy.
 func (c *Catalog) withLeftoverHint(err error) error {
-	return fail.WithHint(err, "this object is left over from a failed copy or save, and is not listed as a backup. For now, copy to "+
-		"another directory or prefix. After a day, and once any Object Lock has expired, remove the object with: etcdha snapshot prune "+
-		"--apply --store %s", text.Quote(c.Store.String()))
+	return fail.WithHint(err,
+		"this object is left over from a failed copy or save, and is not listed as a backup. For now, copy to another directory or prefix. "+
+			"After a day, and once any Object Lock has expired, remove the object with: etcdha snapshot prune --apply --store %s",
+		text.Quote(c.Store.String()))
 }
 
 // copyData copies the data object and the host files.

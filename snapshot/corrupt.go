@@ -27,10 +27,9 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 		return nil, err
 	}
 	if len(majority) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is active, so a member is trusted "+
-			"only if a majority of the voters have the same data as that member. etcdha could not find such a majority"),
-			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency "+
-				"--endpoints=URL")
+		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is active, "+
+			"so a member is trusted only if a majority of the voters have the same data as that member. etcdha could not find such a majority"),
+			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency --endpoints=URL")
 	}
 
 	return slices.DeleteFunc(members, func(m *Member) bool {

@@ -218,8 +218,8 @@ func (o *SaveOptions) checkFilesOptions() error {
 	if o.Files == nil || len(o.Catalogs) > 0 && o.Seal.Recipients != nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("host files can be saved only in an encrypted backup, because anyone with a cluster's "+
-		"private keys can become its administrator"),
+	return fail.WithHint(fail.Usagef(
+		"host files can be saved only in an encrypted backup, because anyone with a cluster's private keys can become its administrator"),
 		"encrypt the backup in the store with --encrypt-to")
 }
 

@@ -148,8 +148,9 @@ func checkNotOlder(db *os.File, head []byte) error {
 
 	newest, err := dbfile.Transaction(db)
 	if err == nil && newest < snapshotTx {
-		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member had already reached "+
-			"transaction %d when the snapshot began", newest, snapshotTx)
+		err = fmt.Errorf(
+			"the db file is an old copy: it ends at transaction %d, but the member had already reached transaction %d when the snapshot began",
+			newest, snapshotTx)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", db.Name(), err)

@@ -60,8 +60,8 @@ func (m *Member) checkOwnsFiles(ctx context.Context, client *clientv3.Client, fi
 
 		if pause > time.Second/2 {
 			return fail.As(errOtherMember,
-				fmt.Errorf("cannot confirm that db file %s belongs to member %s: a test request to that member did not appear "+
-					"in the file's WAL. Perhaps another member is writing these files", files.DB, m))
+				fmt.Errorf("cannot confirm that db file %s belongs to member %s: a test request to that member did not appear in the file's WAL. "+
+					"Perhaps another member is writing these files", files.DB, m))
 		}
 		if err := timer.Sleep(ctx, pause); err != nil {
 			return err

@@ -275,8 +275,8 @@ func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 		}
 
 		if after != before && after != retention.Passed {
-			return fmt.Errorf("%w: backup %s, which the plan keeps, has a new verification or rehearsal result, "+
-				"and no longer counts as verified", ErrChanged, b.ID)
+			return fmt.Errorf("%w: backup %s, which the plan keeps, has a new verification or rehearsal result, and no longer counts as verified",
+				ErrChanged, b.ID)
 		}
 	}
 

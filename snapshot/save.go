@@ -258,8 +258,9 @@ func (s *save) verify(ctx context.Context) error {
 	memberRevision := s.Member.Status.Header.Revision
 	snapshotRevision := s.verified.Report.CurrentRevision()
 	if snapshotRevision < memberRevision {
-		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but member %s was already at revision %d: "+
-			"the snapshot came from another member", snapshotRevision, s.Member, memberRevision),
+		return fail.WithHint(fail.Verificationf(
+			"the snapshot ends at revision %d, but member %s was already at revision %d: the snapshot came from another member",
+			snapshotRevision, s.Member, memberRevision),
 			"a proxy may send each request to a different member: use the client URLs of the members themselves")
 	}
 

@@ -128,8 +128,7 @@ func (s *save) findAncestry(ctx context.Context, c *Catalog) (ancestry, error) {
 			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
 	case p.lastTrusted != nil:
 		s.Log.Warn("starting a new lineage (cluster history): the cluster does not continue the stored backups that have its name. "+
-			"Those backups were taken before a restore, or from another cluster. "+
-			"If several clusters share the name, give each cluster its own name",
+			"Those backups were taken before a restore, or from another cluster. If several clusters share the name, give each cluster its own name",
 			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.lastTrusted.ID, "member", p.lastTrusted.Member.Name)
 	}
 	return p, err

@@ -64,8 +64,8 @@ func readKey(name, kind string) ([]byte, error) {
 	return block.Bytes, nil
 }
 
-const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out sign.pem, and openssl pkey -in sign.pem -pubout -out " +
-	"verify.pem"
+const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out sign.pem, " +
+	"and openssl pkey -in sign.pem -pubout -out verify.pem"
 
 // invalidKeyError returns the error for an invalid key file. It does not quote the file's content, which may be secret.
 func invalidKeyError(name, want string) error {

@@ -46,8 +46,8 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 	return func(r *reader, v value) string {
 		if !v.unknown() {
 			if err := all.Add(v.text); err != nil {
-				r.reject(v, err.Error(), "use an age public key (age1..., printed by age-keygen -y) or an ssh public key; "+
-					"for a file of keys, use recipientsFiles")
+				r.reject(v, err.Error(),
+					"use an age public key (age1..., printed by age-keygen -y) or an ssh public key; for a file of keys, use recipientsFiles")
 			}
 		}
 		return v.text

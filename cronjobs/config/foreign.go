@@ -100,8 +100,8 @@ func (r *reader) separateForeign(f *File) {
 		f.Stores = slices.DeleteFunc(slices.Clone(f.Stores), isInside)
 		for _, other := range f.Clusters {
 			if slices.ContainsFunc(other.Stores, isInside) {
-				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+foreign.Name+", "+
-					"which contains another tool's snapshots", "configure a separate store for this cluster")
+				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+foreign.Name+", which contains another tool's snapshots",
+					"configure a separate store for this cluster")
 			}
 		}
 	}

@@ -50,8 +50,8 @@ func (t *Checked) warnOfMissingSettings(f *config.File, c config.Cluster) {
 		t.warn("jobs", "keep is set, but the prune job has no schedule: old backups are never removed")
 	}
 	if c.Has(jobname.Prune) && !c.Has(jobname.Verify) && !c.Has(jobname.Rehearse) {
-		t.warn("jobs", "the verify and rehearse jobs have no schedule, so backups are never re-verified; prune keeps emergency "+
-			"backups until you verify a backup")
+		t.warn("jobs", "the verify and rehearse jobs have no schedule, so backups are never re-verified; "+
+			"prune keeps emergency backups until you verify a backup")
 	}
 }
 

@@ -94,8 +94,9 @@ func (e *Elector) waitDuringAlarm(ctx context.Context, lead func(context.Context
 func (e *Elector) deferTo(who string) {
 	e.lockFailure.forget()
 	if who != "" && who != e.deferredTo {
-		e.o.Log.Warn("this daemon is not taking backups: an etcd alarm is blocking the election lock, "+
-			"and another daemon has priority during an alarm", "instance", who)
+		e.o.Log.Warn(
+			"this daemon is not taking backups: an etcd alarm is blocking the election lock, and another daemon has priority during an alarm",
+			"instance", who)
 	}
 	e.deferredTo = who
 }

@@ -168,8 +168,9 @@ func Check(lease, renew, retry time.Duration) error {
 	case lease <= renew:
 		return fail.Usagef("the lease duration (%s) must be longer than the renew deadline (%s)", lease, renew)
 	case lease-renew < retry:
-		return fail.Usagef("the lease duration (%s) must exceed the renew deadline (%s) by at least the retry period (%s), so that "+
-			"jobs have time to stop", lease, renew, retry)
+		return fail.Usagef(
+			"the lease duration (%s) must exceed the renew deadline (%s) by at least the retry period (%s), so that jobs have time to stop",
+			lease, renew, retry)
 	case renew <= time.Duration(jitterFactor*float64(retry)):
 		return fail.Usagef("the renew deadline (%s) must be longer than %g times the retry period (%s)", renew, jitterFactor, retry)
 	}

@@ -148,8 +148,9 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 	accounted := slices.Concat(sent, textfile.Entries(in.Files[retiredName]), nodeKeys)
 	for _, recipient := range recipientsOf(old) {
 		if !slices.Contains(accounted, recipient) {
-			return fail.WithHint(fail.Unsafef("new backups on the remote host would no longer be encrypted to %s, "+
-				"so the private key for that public key could not decrypt them", recipient),
+			return fail.WithHint(fail.Unsafef(
+				"new backups on the remote host would no longer be encrypted to %s, so the private key for that public key could not decrypt them",
+				recipient),
 				reverseJoinHint+"\nif you removed that key on purpose, mark it as no longer in use. On this host, run: echo '%s' >>%s/%s",
 				recipient, dir, retiredName)
 		}

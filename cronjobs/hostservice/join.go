@@ -188,8 +188,8 @@ func (s *Installer) checkSameCluster(ctx context.Context, in *Bundle, dir string
 		got := s.Settings.ClusterID(ctx, c)
 		want := in.Clusters[c.Name].ID
 		if got != 0 && want != 0 && got != want {
-			return fail.WithHint(fail.Unsafef("on the host being set up, the etcd endpoints lead to another cluster: "+
-				"the cluster id there is %x, not %x", got, want),
+			return fail.WithHint(fail.Unsafef(
+				"on the host being set up, the etcd endpoints lead to another cluster: the cluster id there is %x, not %x", got, want),
 				"list only this cluster's nodes in --hosts")
 		}
 	}
@@ -217,8 +217,8 @@ func checkAddresses(ctx context.Context, name string) error {
 	for _, c := range f.Clusters {
 		if strings.HasPrefix(c.Local, "http") && slices.ContainsFunc(etcdclient.Hosts(c.Local), isElsewhere) {
 			return fail.WithHint(fail.Usagef(`the "local" setting is %s, which is not an address of the host being set up`, c.Local),
-				`all nodes share one configuration, so "local" must be valid on every node. Set it to a loopback URL, or remove it `+
-					"so that each daemon finds its own member")
+				`all nodes share one configuration, so "local" must be valid on every node. `+
+					"Set it to a loopback URL, or remove it so that each daemon finds its own member")
 		}
 	}
 	return nil

@@ -176,8 +176,9 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 
 	switch still := readOnlyDirs(dirs, content); {
 	case len(still) > 0:
-		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, "+
-			"but another drop-in overrides that setting", still[0], dropInFile),
+		return false, fail.WithHint(fail.Usagef(
+			"the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, but another drop-in overrides that setting",
+			still[0], dropInFile),
 			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", unitQuote("-"+still[0]))
 	case isNew:
 		if err := CreateFile(dropInFile, content, publicMode); err != nil {

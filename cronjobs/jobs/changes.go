@@ -150,8 +150,9 @@ func (w *Worker) saveNewKeys(ctx context.Context, v *openedStore) (string, error
 	if err != nil {
 		// Do not wrap err with %w. If err is a timeout, the daemon would treat the run as interrupted, and would not record the
 		// failure.
-		return "", fail.WithHint(errors.New("changes made after the backup are encrypted with an encryption-at-rest key that is "+
-			"not in the backup. etcdha tried to take a new backup to save that key, but failed: "+err.Error()),
+		return "", fail.WithHint(errors.New(
+			"changes made after the backup are encrypted with an encryption-at-rest key that is not in the backup. "+
+				"etcdha tried to take a new backup to save that key, but failed: "+err.Error()),
 			"etcdha snapshot save && etcdha restore rehearse latest")
 	}
 

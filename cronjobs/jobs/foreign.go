@@ -130,8 +130,8 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store),
 			"check the tool that takes the snapshots, its host's clock, the store URL, and foreign.match")
 	case age > c.MaxAge:
-		return newest, fail.WithHint(fail.Verificationf("the other backup tool has stopped taking snapshots: the newest one, %s, is %s "+
-			"old", newest.Key, status.Age(age)),
+		return newest, fail.WithHint(fail.Verificationf("the other backup tool has stopped taking snapshots: the newest one, %s, is %s old",
+			newest.Key, status.Age(age)),
 			"check the tool that takes the snapshots, or raise foreign.maxAge")
 	}
 	return newest, nil

@@ -54,8 +54,7 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	if why := snapshot.ForeignSuspicion(current.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
 			"%s is the last trusted snapshot: copy it before the other backup tool deletes it\n"+
-				"if the data was deleted on purpose, run this command, "+
-				"adding the daemon's --config flag: "+
+				"if the data was deleted on purpose, run this command, adding the daemon's --config flag: "+
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
 

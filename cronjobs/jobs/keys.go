@@ -119,8 +119,8 @@ func digestOfRecipients(e config.Encryption) string {
 }
 
 // ErrUnsigned means that a cluster requires signed backups, but has no signing key. It is a [fail.ErrUsage].
-var ErrUnsigned = fail.WithHint(fail.Usagef("verifyKeyFiles is set without a signKeyFile: the daemon would reject its own unsigned "+
-	"backups"), "set signKeyFile, or remove verifyKeyFiles")
+var ErrUnsigned = fail.WithHint(fail.Usagef("verifyKeyFiles is set without a signKeyFile: "+
+	"the daemon would reject its own unsigned backups"), "set signKeyFile, or remove verifyKeyFiles")
 
 // checkKeys returns an error if the daemon could not read its own backups with these keys.
 func (w *Worker) checkKeys() error {
@@ -133,8 +133,8 @@ func (w *Worker) checkKeys() error {
 
 	own := w.signKey.Public()
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
-		return fail.WithHint(fail.Usagef("verifyKeyFiles does not include the public key for signKeyFile: the daemon would reject its own "+
-			"backups"),
+		return fail.WithHint(fail.Usagef(
+			"verifyKeyFiles does not include the public key for signKeyFile: the daemon would reject its own backups"),
 			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem\n"+
 				"add that file to verifyKeyFiles; you can keep the earlier keys in the list")
 	}

@@ -114,8 +114,9 @@ func (w *Worker) latest(ctx context.Context, v *openedStore) (*snapshot.Backup, 
 	}
 
 	if connectErr != nil {
-		err = fmt.Errorf("the store has backups from several lineages (histories of the cluster), "+
-			"and etcd cannot be queried to find the current one: %w", connectErr)
+		err = fmt.Errorf(
+			"the store has backups from several lineages (histories of the cluster), and etcd cannot be queried to find the current one: %w",
+			connectErr)
 	}
 	return nil, err
 }

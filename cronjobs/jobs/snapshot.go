@@ -335,8 +335,7 @@ func (s *snapshotRun) reportSuspicious() {
 	}
 
 	s.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+k.backup.Suspicious, "store", k.name,
-		"hint", "to see whether the cluster has lost its data: etcdha status. "+
-			"Only if this is expected: etcdha snapshot accept "+k.backup.ID)
+		"hint", "to see whether the cluster has lost its data: etcdha status. Only if this is expected: etcdha snapshot accept "+k.backup.ID)
 	if s.run.Suspicious != nil {
 		s.run.Suspicious(k.name, new(observed.Backup(k.backup)))
 	}

@@ -81,8 +81,8 @@ func (w *Worker) explainRefusal(err error) error {
 	if err == nil || w.cluster.User == "" {
 		return err
 	}
-	return fail.WithHint(errors.New(err.Error()+"; emergency backups do not use the configured password, "+
-		"because password logins do not work without quorum"),
+	return fail.WithHint(errors.New(
+		err.Error()+"; emergency backups do not use the configured password, because password logins do not work without quorum"),
 		"tls.certFile must be a client certificate whose common name is an etcd user with the root role, such as CN=root")
 }
 

@@ -33,8 +33,8 @@ func tooLargeToApply(configMap string) ([]string, error) {
 		return nil, err
 	}
 
-	return []string{"# the ConfigMap is too large for kubectl apply, which copies it into an annotation (limit: 256 KiB); use kubectl " +
-		"apply --server-side"}, nil
+	return []string{"# the ConfigMap is too large for kubectl apply, which copies it into an annotation (limit: 256 KiB); " +
+		"use kubectl apply --server-side"}, nil
 }
 
 // YAML returns one YAML document per object. A comment at the top contains the commands and warnings from [Manifest.Prepare].

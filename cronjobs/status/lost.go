@@ -33,8 +33,9 @@ func (l *Lost) String() string {
 			humanize.Comma(l.Had), l.Backup, l.Store)
 	}
 	if l.Revision >= l.Had {
-		return fmt.Sprintf("the cluster has lost its data: it has been bootstrapped again since backup %s in %s, and no newer backup "+
-			"has been accepted", l.Backup, l.Store)
+		return fmt.Sprintf(
+			"the cluster has lost its data: it has been bootstrapped again since backup %s in %s, and no newer backup has been accepted",
+			l.Backup, l.Store)
 	}
 	return fmt.Sprintf("the cluster has lost its data: %s has revision %s, but backup %s in %s has revision %s",
 		l.Members, humanize.Comma(l.Revision), l.Backup, l.Store, humanize.Comma(l.Had))
@@ -43,8 +44,9 @@ func (l *Lost) String() string {
 // LostHint says what to do about [Lost].
 //
 // Deprecated: use [Remedies.Lost], which names the command that brings the data back.
-const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
-	"each store; if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
+const LostHint = "if the cluster was restored or created again on purpose: " +
+	"etcdha snapshot save, and then etcdha snapshot accept ID in each store; " +
+	"if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
 // FindLost compares the cluster with the newest trusted backup in each store, and describes the data that the cluster has
 // lost. A backup is trusted if it does not seem to lack data, or if the user has accepted it. FindLost returns nil if no

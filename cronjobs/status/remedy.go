@@ -17,8 +17,7 @@ const (
 // backup is verified.
 func damageHint(id string) string {
 	return "to see what is wrong: etcdha snapshot verify " + id + "\n" +
-		"if you have no intact copy, replace the backup: etcdha snapshot save && etcdha snapshot verify latest && etcdha snapshot " +
-		"delete " + id
+		"if you have no intact copy, replace the backup: etcdha snapshot save && etcdha snapshot verify latest && etcdha snapshot delete " + id
 }
 
 // lines joins two hints with a newline. Either hint may be empty. A typical use is to append a suggested command to the
@@ -69,8 +68,7 @@ func (r Remedies) Lost() string {
 	if r.Recover == "" && r.StoreEnd != "" {
 		hint += "\nif its disks were reverted, as to a snapshot of the VMs: etcdha recover --at " + r.StoreEnd
 	}
-	return hint + "\n" +
-		"if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID"
+	return hint + "\nif the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID"
 }
 
 func (j *judgement) testStoreHint() string {

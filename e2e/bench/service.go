@@ -27,8 +27,8 @@ var serviceJobs = []string{"snapshot", "verify", "rehearse"}
 // measureService measures the configuration of etcdha init, with a directory as its store, beside a client that writes.
 func (t *tools) measureService(ctx context.Context, w io.Writer) error {
 	fmt.Fprintf(w, "\nMedians of %d rounds.\n", t.o.rounds)
-	fmt.Fprint(w, "\n| database | one backup | temporary disk space | peak memory | slowest write | without etcdha |\n"+
-		"|---|---|---|---|---|---|\n")
+	fmt.Fprint(w,
+		"\n| database | one backup | temporary disk space | peak memory | slowest write | without etcdha |\n|---|---|---|---|---|---|\n")
 
 	for _, keys := range []int{t.o.usual.keys / 15, t.o.usual.keys * 2 / 3} {
 		s := shape{keys: max(keys, sharePart), valueSize: t.o.usual.valueSize}

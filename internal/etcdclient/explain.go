@@ -14,8 +14,8 @@ import (
 // arrive first; see [Config.Diagnose].
 const (
 	closed     = "the connection was closed"
-	closedHint = "check that etcd is running. If it requires TLS, use https:// in the endpoint, and specify the CA, a client " +
-		"certificate and its key"
+	closedHint = "check that etcd is running. " +
+		"If it requires TLS, use https:// in the endpoint, and specify the CA, a client certificate and its key"
 )
 
 // Reason and hint for a client certificate that the server rejected without saying why; see [Config.Diagnose].
@@ -100,8 +100,7 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{"broken pipe", closed, closedHint},
 	{"connection reset by peer", closed, closedHint},
 	{ErrLoginNeedsQuorum.Error(), "the member has no leader, and password logins do not work without quorum", "omit the user, " +
-		"and use a client certificate whose common name is a user with the root role. Alternatively, stop etcd and copy its data " +
-		"directory"},
+		"and use a client certificate whose common name is a user with the root role. Alternatively, stop etcd and copy its data directory"},
 	{ErrLearnerLogin.Error(), "the member is a learner, which does not accept password logins",
 		"add the endpoint of a voter, or use a client certificate whose common name is an etcd user"},
 	{"invalid user ID or password", wrongPassword, "check the user name and password"},
@@ -141,8 +140,7 @@ func Explain(endpoint string, err error) error {
 	}
 	if IsTimeout(err) {
 		return fail.WithHint(&endpointError{endpoint, noAnswer, err},
-			"check the endpoint, and whether a firewall is dropping packets; if the member is just slow, increase the timeout or "+
-				"reduce its load")
+			"check the endpoint, and whether a firewall is dropping packets; if the member is just slow, increase the timeout or reduce its load")
 	}
 	if match := dialFailure.FindStringSubmatch(text); match != nil {
 		return withProxyFailure(&endpointError{endpoint, match[1], err}, hostDownHint)

@@ -138,8 +138,8 @@ func addressesIn(cert *x509.Certificate) []string {
 }
 
 // HealthRemedy is what to do if clients reach an apiserver that is not ready.
-const HealthRemedy = "configure the load balancer to check GET /readyz of each apiserver over TLS, as in the output of: etcdha " +
-	"loadbalancer --render haproxy"
+const HealthRemedy = "configure the load balancer to check GET /readyz of each apiserver over TLS, as in the output of: " +
+	"etcdha loadbalancer --render haproxy"
 
 // CertificateRemedy returns what to do if the certificate of an apiserver is not valid for the host of the load balancer.
 func CertificateRemedy(host string) string {

@@ -151,8 +151,8 @@ var unameMachines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 // install copies the program to a host, and runs it there.
 func (p Program) install(ctx context.Context, d Destination, system string) (*Conn, error) {
 	if runtime.GOOS != "linux" || system != "Linux "+unameMachines[runtime.GOARCH] {
-		return nil, fail.WithHint(fmt.Errorf("%s is not installed on the host (%s), and the local binary cannot be copied there: it is "+
-			"built for %s/%s", p.Version, system,
+		return nil, fail.WithHint(fmt.Errorf(
+			"%s is not installed on the host (%s), and the local binary cannot be copied there: it is built for %s/%s", p.Version, system,
 			runtime.GOOS, runtime.GOARCH),
 			"install this version there, as /usr/local/bin/etcdha, or run the command on one of the hosts")
 	}
@@ -213,8 +213,8 @@ func (d Destination) loginError(status, lastOutput string) error {
 	case statusNoSudo:
 		return fail.WithHint(errors.New(lastOutput), "log in as root, or configure passwordless sudo without requiretty on that host")
 	case statusNoExec:
-		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: "+
-			"each of these directories is full, read-only, or mounted with noexec: %s", copyDirs),
+		return fail.WithHint(fmt.Errorf(
+			"etcdha cannot be copied to the host: each of these directories is full, read-only, or mounted with noexec: %s", copyDirs),
 			"install this version of etcdha on that host")
 	}
 

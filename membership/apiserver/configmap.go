@@ -26,17 +26,17 @@ var (
 	ErrNoKubeadm = errors.New("the cluster has no " + kubeadmConfig)
 
 	// ErrKubeadmStacked means that kubeadm's configuration describes a stacked etcd.
-	ErrKubeadmStacked = errors.New(kubeadmConfig + " says that etcd is stacked, so kubeadm upgrade would point this apiserver at " +
-		"127.0.0.1 again")
+	ErrKubeadmStacked = errors.New(
+		kubeadmConfig + " says that etcd is stacked, so kubeadm upgrade would point this apiserver at 127.0.0.1 again")
 
 	// ErrKubeadmExternal means that kubeadm's configuration describes an external etcd.
-	ErrKubeadmExternal = errors.New(kubeadmConfig + " says that etcd is external, so kubeadm upgrade would point this apiserver at " +
-		"the external endpoints again")
+	ErrKubeadmExternal = errors.New(
+		kubeadmConfig + " says that etcd is external, so kubeadm upgrade would point this apiserver at the external endpoints again")
 
 	// ErrKubeadmLoopback means that a server list was not written to kubeadm's configuration, because it has a loopback
 	// address that other hosts cannot use.
-	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed, because this host's list of etcd servers has a loopback " +
-		"address. All hosts share that configuration, and the other hosts cannot use the address")
+	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed, because this host's list of etcd servers has a loopback address. " +
+		"All hosts share that configuration, and the other hosts cannot use the address")
 )
 
 // Hints for [ErrKubeadmStacked] and [ErrKubeadmExternal]. kubeadm's configuration says whether etcd is stacked or

@@ -53,8 +53,8 @@ func (c copies) checkOutside(manifests ...string) error {
 			return err
 		}
 		if rel, err := filepath.Rel(m, dir); err == nil && rel != ".." && !strings.HasPrefix(rel, "../") {
-			return fail.Unsafef("cannot keep copies of the edited file in %s: that path is in the manifest directory, "+
-				"so kubelet would run them as static pods", c.dir)
+			return fail.Unsafef(
+				"cannot keep copies of the edited file in %s: that path is in the manifest directory, so kubelet would run them as static pods", c.dir)
 		}
 	}
 	return nil

@@ -32,15 +32,16 @@ func newMetrics() *metrics {
 
 	m.inStep = gauge("in_step",
 		"1 if the apiserver's configured and running server lists are known to match the etcd members, otherwise 0.")
-	m.refused = gauge("refused", "1 while the agent refuses to update an outdated server list and an operator must act, for example "+
-		"when the etcd member on the apiserver's host is being removed (stacked topology).")
+	m.refused = gauge("refused", "1 while the agent refuses to update an outdated server list and an operator must act, "+
+		"for example when the etcd member on the apiserver's host is being removed (stacked topology).")
 	m.servers = gauge("servers", "Number of etcd servers listed in the apiserver's file.")
 	m.pending = gauge("pending_seconds", "How long the server list in the apiserver's file has been out of date; 0 if it is up to date.")
 	m.observed = gauge("last_observation_timestamp_seconds", "When the agent last read the etcd member list, in seconds since 1970.")
-	m.rewired = gauge("last_rewire_timestamp_seconds", "When the apiserver last became ready with a new server list, in seconds since "+
-		"1970; 0 if this has not happened since the agent started.")
-	m.reported = gauge("last_report_timestamp_seconds", "When the agent last reported the apiserver's server list to etcd, in seconds "+
-		"since 1970; 0 if this has not happened since the agent started.")
+	m.rewired = gauge("last_rewire_timestamp_seconds",
+		"When the apiserver last became ready with a new server list, in seconds since 1970; 0 if this has not happened since the agent started.")
+	m.reported = gauge("last_report_timestamp_seconds",
+		"When the agent last reported the apiserver's server list to etcd, in seconds since 1970; "+
+			"0 if this has not happened since the agent started.")
 
 	m.rewires = auto.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "etcdha", Subsystem: "apiserver", Name: "rewires_total",

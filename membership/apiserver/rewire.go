@@ -258,8 +258,8 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 		}
 	}
 
-	err = fail.Usagef("cannot find the previous server list: "+
-		"directory %s has no copy of %s whose server list differs from the current one", c.Copies, f.Path)
+	err = fail.Usagef("cannot find the previous server list: directory %s has no copy of %s whose server list differs from the current one",
+		c.Copies, f.Path)
 	return nil, c.copies.withUntrustedHint(err)
 }
 

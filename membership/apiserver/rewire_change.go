@@ -45,8 +45,8 @@ type rewrite struct {
 // recognize the running process.
 func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	if len(f.Args) == 0 {
-		return nil, fail.WithHint(fail.Usagef("%s does not contain the command line of kube-apiserver, which etcdha needs to "+
-			"recognize the running process", f.Path),
+		return nil, fail.WithHint(fail.Usagef(
+			"%s does not contain the command line of kube-apiserver, which etcdha needs to recognize the running process", f.Path),
 			"pass the systemd unit that reads this file")
 	}
 	return s.prepare(f)

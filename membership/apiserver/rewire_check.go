@@ -281,7 +281,7 @@ func (c *rewrite) checkProcessVisible(ctx context.Context, ready bool) error {
 		return err
 	}
 
-	return fail.WithHint(fail.Unsafef("kube-apiserver is responding at %s, but etcdha cannot see a process that matches the flags "+
-		"in %s. Without seeing the process, etcdha could not confirm a restart", c.Own, c.file.Path),
+	return fail.WithHint(fail.Unsafef("kube-apiserver is responding at %s, but etcdha cannot see a process that matches the flags in %s. "+
+		"Without seeing the process, etcdha could not confirm a restart", c.Own, c.file.Path),
 		"in a container, etcdha needs access to the host's processes (hostPID)")
 }

@@ -39,8 +39,8 @@ func CheckKeptFiles(ctx context.Context, fileNames []string, clusterID uint64, e
 	if slices.ContainsFunc(fileNames, installer.IsWord) {
 		setup := etcdflags.OfHost("/")
 		if own := setup.Owner().Cluster; setup.IsManaged() && own != 0 && own != clusterID {
-			return fail.WithHint(fail.Usagef("this host's files belong to etcd cluster %x, but the backup is from cluster "+
-				"%x", own, clusterID), keptHint)
+			return fail.WithHint(fail.Usagef("this host's files belong to etcd cluster %x, but the backup is from cluster %x",
+				own, clusterID), keptHint)
 		}
 	}
 
@@ -76,8 +76,8 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 			continue
 		}
 
-		return fail.WithHint(fail.Usagef("this host's files belong to another cluster: its kube-apiserver uses the etcd cluster "+
-			"%x at %s, but the backup is from cluster %x",
+		return fail.WithHint(fail.Usagef(
+			"this host's files belong to another cluster: its kube-apiserver uses the etcd cluster %x at %s, but the backup is from cluster %x",
 			answer.ClusterID, server, clusterID), keptHint)
 	}
 

@@ -133,8 +133,9 @@ func (a *Apiservers) rewireCommand(e *apiserver.Endpoint, all []apiserver.Endpoi
 		slices.ContainsFunc(marks, func(w apiserver.Withdrawal) bool { return slices.Contains(r.Members, w.ID) })
 	switch {
 	case stacked:
-		return fmt.Sprintf("%s --topology external  # on %s; or, if that apiserver is being removed too, repeat this command with "+
-			"--unconfirmed %s", rewire, e.Label(), text.Quote(r.Host))
+		return fmt.Sprintf(
+			"%s --topology external  # on %s; or, if that apiserver is being removed too, repeat this command with --unconfirmed %s",
+			rewire, e.Label(), text.Quote(r.Host))
 	case r.Followed(a.Now()):
 		return ""
 	case r.Agent:

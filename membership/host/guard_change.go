@@ -65,8 +65,9 @@ func (g *Guard) Restarts() bool { return g.path != "" && g.Setup.Image != "" }
 func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stages) error {
 	g.member = Here(g.Setup, o)
 	if g.member == nil {
-		return fail.WithHint(fail.Unsafef("cannot identify the etcd defined in %s. Either it is not running as a member of this "+
-			"cluster, or its files cannot be read", g.Setup.Path), "to see which members are running, run as root: etcdha member status")
+		return fail.WithHint(fail.Unsafef(
+			"cannot identify the etcd defined in %s. Either it is not running as a member of this cluster, or its files cannot be read",
+			g.Setup.Path), "to see which members are running, run as root: etcdha member status")
 	}
 	if health := o.Health(g.member); health != membership.Healthy {
 		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")

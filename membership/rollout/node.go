@@ -133,8 +133,8 @@ func (r *Rollout) revokeInvitation(ctx context.Context) {
 
 // withJoinHint adds a hint on how to diagnose and undo a failed kubeadm join. It returns nil if err is nil.
 func withJoinHint(a *arrival, err error) error {
-	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
-		"to take the node out, so that it can be added again: %s", a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
+	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\nto take the node out, so that it can be added again: %s",
+		a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
 }
 
 // checkLeavingNode returns an error if the controlPlaneEndpoint depends on the leaving node.

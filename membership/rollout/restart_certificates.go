@@ -116,8 +116,8 @@ func (r *Restarts) reissue(ctx context.Context, t *hostTask, w *Work) (err error
 		signer, err := r.findSigner(ctx, &c.Certificate)
 		if signer == nil {
 			return fail.WithHint(fmt.Errorf("%s: %s: none of the hosts has the key of its CA", t.host, c.CertFile),
-				"run the command as root with --ssh on the host with that key, or put the key beside %s\n"+
-					"after a renewal by other means: %s", c.CAFile, installer.Restart)
+				"run the command as root with --ssh on the host with that key, or put the key beside %s\nafter a renewal by other means: %s",
+				c.CAFile, installer.Restart)
 		}
 
 		if err == nil {

@@ -117,8 +117,9 @@ func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 		check.Detail = fmt.Sprintf("none of the snapshot's %d keys is in the cluster, and nothing else shows that it began with them", s.keys)
 	default:
 		check.Verdict = snapshot.NotComparable
-		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys are unchanged; the others cannot be compared, because the cluster "+
-			"has compacted its history since", o.same, s.keys)
+		check.Detail = fmt.Sprintf(
+			"%d of the snapshot's %d keys are unchanged; the others cannot be compared, because the cluster has compacted its history since",
+			o.same, s.keys)
 	}
 	return check
 }

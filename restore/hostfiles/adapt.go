@@ -64,9 +64,8 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 		// a drop-in file from the backup would override this host's addresses.
 		case hasHostConfig:
 			f = inactiveCopy
-			p.log.Warn("this host's "+p.installer.Name+" configuration was not replaced. With --apply, the backed-up file gets "+
-				"another name. Copy the cluster-wide settings, such as the kube-apiserver flags, from that file into this host's "+
-				"configuration",
+			p.log.Warn("this host's "+p.installer.Name+" configuration was not replaced. With --apply, the backed-up file gets another name. "+
+				"Copy the cluster-wide settings, such as the kube-apiserver flags, from that file into this host's configuration",
 				"from", f.Name)
 		default:
 			data, removed := p.withoutOtherHost(ctx, f.Data)
@@ -138,8 +137,9 @@ func (p placer) reconcile(f *snapshot.HostFile, backupFiles []snapshot.HostFile,
 		return Reissued, nil
 	case !clusterkeys.IsKey(f.Name, f.Data):
 		*f = withInactiveName(*f, id)
-		p.log.Warn("an existing file on this host was not replaced. The version in the backup gets the suffix .from-ID instead: "+
-			"compare the two files", "kept", f.Name)
+		p.log.Warn(
+			"an existing file on this host was not replaced. The version in the backup gets the suffix .from-ID instead: compare the two files",
+			"kept", f.Name)
 		return p.place(*f)
 	}
 	return Differs, nil

@@ -201,8 +201,8 @@ func (p placer) owner(name string, d snapshot.HostDirectory) (uid, gid int) {
 	gid, hasGroup := groupID(d.Group, d.GID)
 	if !hasUser || !hasGroup {
 		owner := cmp.Or(d.User, strconv.Itoa(uid)) + ":" + cmp.Or(d.Group, strconv.Itoa(gid))
-		p.log.Warn("the file's user or group does not exist on this host, so root is used instead: create the user or group, then run the "+
-			"chown command shown here",
+		p.log.Warn("the file's user or group does not exist on this host, so root is used instead: "+
+			"create the user or group, then run the chown command shown here",
 			"command", fmt.Sprintf("chown %s %s", text.Quote(owner), text.Quote(name)))
 	}
 	return uid, gid

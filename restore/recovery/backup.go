@@ -201,8 +201,8 @@ func (v *View) PassedOver() []string {
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		backups = append(backups, h.Backup.Passed...)
 		if v.Backup.suspects(h.Backup) {
-			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host reports that this backup's lineage "+
-				"may have lost data", h.Backup.ID, h.Name))
+			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host reports that this backup's lineage may have lost data",
+				h.Backup.ID, h.Name))
 		}
 	}
 

@@ -19,8 +19,9 @@ func (v *View) complete(s *source) (*Step, error) {
 			"to see how to clear the alarm: etcdha member status")
 	}
 	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
-		return nil, fail.WithHint(fail.Unsafef("etcd on %s is serving requests, but its files are not in %s. If the files were deleted, "+
-			"etcd will exit within 30 seconds", names(bare), bare[0].Etcd.DataDir),
+		return nil, fail.WithHint(fail.Unsafef(
+			"etcd on %s is serving requests, but its files are not in %s. If the files were deleted, etcd will exit within 30 seconds",
+			names(bare), bare[0].Etcd.DataDir),
 			"save the data immediately on that host: ETCDHA_STORE= etcdha snapshot save FILE")
 	}
 

@@ -40,8 +40,7 @@ func (v *View) checkHosts() error {
 			if why := v.difference(a, b); why != "" {
 				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters (they have %s):\n  %s\n  %s", why, a.identity(),
 					b.identity()),
-					"list the hosts of only one cluster in --hosts\nif a member's address now belongs to the other cluster, add "+
-						"--gone ADDRESS")
+					"list the hosts of only one cluster in --hosts\nif a member's address now belongs to the other cluster, add --gone ADDRESS")
 			}
 		}
 	}
@@ -126,8 +125,8 @@ func (v *View) CheckStore() error {
 		return fail.WithHint(fail.Unsafef("the file belongs to one cluster and the hosts to another (they have %s):\n  %s\n  %s",
 			why, h.identity(), v.Backup.identity()), "name a file of this cluster\nto restore this file on new hosts, "+targetHint)
 	}
-	return fail.WithHint(fail.Unsafef("the store belongs to one cluster and the hosts to another "+
-		"(the two clusters have %s):\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
+	return fail.WithHint(fail.Unsafef("the store belongs to one cluster and the hosts to another (the two clusters have %s):\n  %s\n  %s",
+		why, h.identity(), v.Backup.identity()),
 		"pass the --store and --cluster that belong to these hosts, or use --config /dev/null without a store\n"+
 			"to restore the store's backup on new hosts, "+targetHint)
 }
@@ -219,8 +218,9 @@ func (v *View) checkTargetNamesMember(s *source) error {
 	if s.mode == modeStart {
 		state = "still has its data"
 	}
-	return fail.WithHint(fail.Unsafef("--target names no member of the cluster, which %s. The recovery would add the new hosts "+
-		"to that cluster, and not make a copy:\n  %s", state, s.state.identity()),
+	return fail.WithHint(fail.Unsafef(
+		"--target names no member of the cluster, which %s. The recovery would add the new hosts to that cluster, and not make a copy:\n  %s",
+		state, s.state.identity()),
 		"to try a backup beside the cluster: etcdha restore rehearse latest\n"+
 			"for a copy, restore on hosts that cannot reach the cluster: docs/restore.md#restore-on-a-new-host\n"+
 			"to repair the cluster, omit --target; to move it to the new hosts afterwards: %s",
@@ -257,8 +257,8 @@ func (v *View) otherClusterError(s *source, other *Host) error {
 		keep = "repeat the command without the file"
 	}
 	if other.state().lacksSystemOf(s.state) {
-		what = "etcd on " + other.Name + " has lost its data, and lacks the namespace kube-system. The recovery would overwrite what " +
-			"clients have written there since"
+		what = "etcd on " + other.Name + " has lost its data, and lacks the namespace kube-system. " +
+			"The recovery would overwrite what clients have written there since"
 	}
 
 	return fail.WithHint(fail.Unsafef("%s:\n  %s\n  %s", what, other.identity(), source),

@@ -21,8 +21,8 @@ func (v *View) checkKeys(s *source) error {
 		return nil
 	}
 
-	return fail.WithHint(fail.Unsafef("the rollback could take the API down, because the backup contains objects "+
-		"that a kube-apiserver cannot read: %v", lacking),
+	return fail.WithHint(fail.Unsafef(
+		"the rollback could take the API down, because the backup contains objects that a kube-apiserver cannot read: %v", lacking),
 		"%s\nthen repeat the command\nto roll back without the key and accept that the API may stay down, "+
 			"first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
 }

@@ -101,8 +101,9 @@ func (v *View) CheckNotLost() error {
 
 	switch {
 	case b.IsFile:
-		return fail.WithHint(err, "to restore the file and lose what was written since, add:%s\n"+
-			"to keep the present data, repeat the command without the file", v.ReplaceFlag())
+		return fail.WithHint(err,
+			"to restore the file and lose what was written since, add:%s\nto keep the present data, repeat the command without the file",
+			v.ReplaceFlag())
 	case lost.LacksKubeSystem:
 		return fail.WithHint(fail.Unsafef("the cluster has lost its data: it lacks the namespace kube-system of backup %s", b.ID),
 			"to go back to that backup, add: --at %s\nfor a later moment before the loss, add --at TIME; see etcdha snapshot log", b.ID)

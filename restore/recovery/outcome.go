@@ -70,8 +70,10 @@ func (v *View) Tasks() (all []Task) {
 	}
 
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
-		all = append(all, Task{Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
-			"Wait until etcd has exited, then run", Command: "etcdha recover"})
+		all = append(all, Task{
+			Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
+				"Wait until etcd has exited, then run",
+			Command: "etcdha recover"})
 	}
 
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
@@ -79,8 +81,8 @@ func (v *View) Tasks() (all []Task) {
 		if slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.APIServer.Stacked }) {
 			join = advice.Nodes.Add(h.Destination)
 		}
-		all = append(all, Task{Why: h.Name + " is not a control-plane node. To add it to the control plane (see " +
-			"docs/control-plane-nodes.md)", Command: join})
+		all = append(all, Task{Why: h.Name + " is not a control-plane node. To add it to the control plane (see docs/control-plane-nodes.md)",
+			Command: join})
 	}
 
 	if v.lacksBackup(&s) {

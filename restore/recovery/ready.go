@@ -37,8 +37,9 @@ func (v *View) Obstacles() (all []error) {
 		h := v.BestInformed()
 		all = append(all, fail.WithHint(errors.New("no host can read a backup: "+h.BackupErr), "%s", h.BackupHint))
 	} else if v.lacksBackup(&s) {
-		all = append(all, fail.WithHint(fmt.Errorf("the newest backup, %s, was taken before this cluster was restored, "+
-			"or it belongs to a separately restored copy of the cluster", v.Backup.ID), "%s", v.saveByHand()))
+		all = append(all, fail.WithHint(fmt.Errorf(
+			"the newest backup, %s, was taken before this cluster was restored, or it belongs to a separately restored copy of the cluster",
+			v.Backup.ID), "%s", v.saveByHand()))
 	} else if errors.Join(all...) == nil {
 		_, err := v.withoutData().Plan()
 		all = append(all, err)

@@ -232,10 +232,10 @@ func (v *View) checkNotReplaced(s *source) error {
 	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.mode != modeServing && seen.Before(last.Ended) {
-			return fail.WithHint(fail.Unsafef("the newest data that etcdha found is from before an earlier rollback. "+
-				"That rollback, to %s, discarded this data", last.At),
-				"specify the store that has the backups taken since %s, or roll back again with --at %s\nto use the discarded data "+
-					"anyway, remove %s on each host",
+			return fail.WithHint(fail.Unsafef(
+				"the newest data that etcdha found is from before an earlier rollback. That rollback, to %s, discarded this data", last.At),
+				"specify the store that has the backups taken since %s, or roll back again with --at %s\n"+
+					"to use the discarded data anyway, remove %s on each host",
 				formatTime(last.Ended), last.At, RollbackFile)
 		}
 	}
@@ -273,8 +273,8 @@ func (v *View) rollBack(s *source) (*Step, error) {
 		if v.checkNoRollback(s) != nil {
 			hint = "remove " + RosterFile + " on each host; then run this command twice: first without --at, then with --at"
 		}
-		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up: too few members have intact data to form a "+
-			"majority"), "%s", hint)
+		return nil, fail.WithHint(fail.Unsafef(
+			"the current state cannot be backed up: too few members have intact data to form a majority"), "%s", hint)
 	}
 
 	// Restore the backup's data with the current members.
@@ -299,8 +299,8 @@ func (v *View) isPresentSaved(s *source) bool {
 func (v *View) savePresent(s *source) (*Step, error) {
 	on := v.savers(s)
 	if len(on) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up before the rollback: "+
-			"no host has both a working etcd and access to the store"),
+		return nil, fail.WithHint(fail.Unsafef(
+			"the current state cannot be backed up before the rollback: no host has both a working etcd and access to the store"),
 			"first run this command without --at to recover the cluster, then repeat it with --at")
 	}
 

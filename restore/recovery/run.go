@@ -304,8 +304,8 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 		key := attempt{step.Kind, h.Destination}
 		r.attempts[key]++
 		if r.attempts[key] > maxAttempts {
-			errs[i] = r.withLogs(ctx, fmt.Errorf("giving up after %d attempts: the problem that this step should fix is still "+
-				"present", maxAttempts), step.Kind, h)
+			errs[i] = r.withLogs(ctx, fmt.Errorf("giving up after %d attempts: the problem that this step should fix is still present",
+				maxAttempts), step.Kind, h)
 			continue
 		}
 

@@ -74,13 +74,12 @@ func (v *View) certify(s *source) (*Step, error) {
 		switch {
 		case s.state.isExternal() && h.Etcd.Service == "":
 			return nil,
-				fail.WithHint(fail.Unsafef("%s has no systemd unit or static pod manifest for etcd, and kubeadm does not set up an "+
-					"external etcd", h.Name),
-					"install etcd on that host with the old settings and the old CA, and repeat the command; see "+
-						"docs/kubespray.md#new-hosts")
+				fail.WithHint(fail.Unsafef("%s has no systemd unit or static pod manifest for etcd, and kubeadm does not set up an external etcd",
+					h.Name),
+					"install etcd on that host with the old settings and the old CA, and repeat the command; see docs/kubespray.md#new-hosts")
 		case !slices.Contains(v.Readers(), h):
-			return nil, fail.WithHint(fail.Unsafef("cannot set up host %s: kubeadm's settings must come from a backup, "+
-				"and that host cannot read the backup", h.Name),
+			return nil, fail.WithHint(fail.Unsafef(
+				"cannot set up host %s: kubeadm's settings must come from a backup, and that host cannot read the backup", h.Name),
 				"use a --store that the host can read, or skip the host with --gone %s, and add it later with kubeadm join", h.Name)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
@@ -115,8 +114,9 @@ func (b *Backup) errWithoutKeys(h *Host, s *State) error {
 		hint = "an earlier backup has host files. Unless the CAs were replaced since, run on each new host, " +
 			"with the same --store and --identity: etcdha restore files " + c.KeysIn + " --apply"
 	}
-	return fail.WithHint(err, "%s\nif the certificatesDir is not %s, also create %[2]s as a link to the certificatesDir, "+
-		"because etcdha looks for the CAs there", hint, host.KubeadmPKI)
+	return fail.WithHint(err,
+		"%s\nif the certificatesDir is not %s, also create %[2]s as a link to the certificatesDir, because etcdha looks for the CAs there",
+		hint, host.KubeadmPKI)
 }
 
 // kubeadmKeys returns [Content.KubeadmKeys] of the backup, or "".

@@ -71,8 +71,7 @@ func (v *View) checkLogins(s *source) (err error) {
 	for _, u := range v.missing(s) {
 		if u.Refuses && !v.isDeclaredGone(u) {
 			err = errors.Join(err, fail.WithHint(fail.Unsafef("%s is running and may have newer data, but the login fails: %v", u.Label(), u.Err),
-				"repair the login, or name another user with --hosts USER@HOST\n"+
-					"if another machine has that address now, see docs/recover.md#consent"))
+				"repair the login, or name another user with --hosts USER@HOST\nif another machine has that address now, see docs/recover.md#consent"))
 		}
 	}
 	return err

@@ -134,8 +134,8 @@ func (s *stages) checkCompacted(ctx context.Context) (string, error) {
 
 	_, err := s.clients[0].Get(ctx, "\x00", clientv3.WithRev(max(s.snap.Report.Revision, 1)))
 	if err == nil {
-		return "", errors.New("the snapshot's revision can still be read after the restore. The restore should have marked it as " +
-			"compacted, so that all watchers start again")
+		return "", errors.New("the snapshot's revision can still be read after the restore. " +
+			"The restore should have marked it as compacted, so that all watchers start again")
 	}
 	if !strings.Contains(err.Error(), "required revision has been compacted") {
 		return "", s.explain(0, err)

@@ -264,8 +264,9 @@ func (s *stages) disarmAlarms(ctx context.Context) (string, error) {
 	if _, err := s.clients[0].AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
 		return "", s.explain(0, err)
 	}
-	return fmt.Sprintf("%d inherited from the snapshot (%s), disarmed in the temporary cluster; after a real restore, run: etcdctl "+
-		"alarm disarm", len(resp.Alarms), resp.Alarms[0].Alarm), nil
+	return fmt.Sprintf(
+		"%d inherited from the snapshot (%s), disarmed in the temporary cluster; after a real restore, run: etcdctl alarm disarm",
+		len(resp.Alarms), resp.Alarms[0].Alarm), nil
 }
 
 // compareHashes compares the HashKV of every member with the snapshot.

@@ -153,8 +153,7 @@ func (c *Cluster) quorumLostTitle() string {
 func (c *Cluster) dataLost() Disaster {
 	return Disaster{
 		Title: "No data directory is left",
-		When: "These steps restore the newest backup, with the changes that were captured after it. " +
-			"Later writes are lost. " + ifDamaged,
+		When:  "These steps restore the newest backup, with the changes that were captured after it. Later writes are lost. " + ifDamaged,
 		Steps: slices.Concat(
 			c.chooseLineage(),
 			[]Step{c.tryRestore(newest)},
@@ -172,8 +171,8 @@ const (
 	// end up with the same data.
 	newest = `now --cluster="$LINEAGE"`
 
-	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. Add that flag to each " +
-		"command that uses `now`."
+	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. " +
+		"Add that flag to each command that uses `now`."
 )
 
 // lineageSetting returns the shell assignment of LINEAGE. A lineage is a series of backups from one unbroken history of a

@@ -18,11 +18,9 @@ func (c *Cluster) hostsLost() Disaster {
 	d := Disaster{
 		Title: "All etcd hosts are lost, and you have new hosts",
 		When: "These steps restore the newest backup on the first new host, with the changes that were captured after it. " +
-			"The other hosts then join. " + ifDamaged +
-			" Set BACKUP to the newest backup that etcdha snapshot list shows. " +
+			"The other hosts then join. " + ifDamaged + " Set BACKUP to the newest backup that etcdha snapshot list shows. " +
 			"If there are several lineages, set LINEAGE to the heading above that backup. " +
-			"Each host needs etcdha, and the store settings above. " +
-			"Set ADDRESS and FIRST to the address of the first host.",
+			"Each host needs etcdha, and the store settings above. Set ADDRESS and FIRST to the address of the first host.",
 	}
 
 	firstAddress := "10.0.0.11"
@@ -43,9 +41,10 @@ func (c *Cluster) hostsLost() Disaster {
 	// etcd that runs in any other way.
 	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod {
 		if !c.Backup.Files || c.Backup.lacksKeys {
-			d.When += " The backup does not include the cluster's keys. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
-				"(by default " + kubeadm.PKI + ") of the first new host. Also copy the encryption-at-rest configuration to its old " +
-				"path. With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."
+			d.When += " The backup does not include the cluster's keys. " +
+				"First copy the old CAs, sa.key and sa.pub to the certificatesDir (by default " + kubeadm.PKI + ") of the first new host. " +
+				"Also copy the encryption-at-rest configuration to its old path. " +
+				"With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."
 		}
 
 		d.Steps = []Step{
@@ -69,13 +68,12 @@ func (c *Cluster) hostsLost() Disaster {
 		return d
 	}
 
-	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. Use that path even if " +
-		"your certificatesDir is another directory, because the restore writes that path into " + c.Etcd.File + ". " +
-		"If your certificates are elsewhere, copy them to " + kubeadm.PKI + "/etcd as " +
-		"ca.crt, server.crt, server.key, peer.crt and peer.key."
+	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. " +
+		"Use that path even if your certificatesDir is another directory, because the restore writes that path into " + c.Etcd.File + ". " +
+		"If your certificates are elsewhere, copy them to " + kubeadm.PKI + "/etcd as ca.crt, server.crt, server.key, peer.crt and peer.key."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {
-		d.When += " The kube-apiservers on the lost hosts must be replaced too. First install a manifest or unit and certificates for " +
-			"each new kube-apiserver."
+		d.When += " The kube-apiservers on the lost hosts must be replaced too. " +
+			"First install a manifest or unit and certificates for each new kube-apiserver."
 	}
 
 	restore := c.restore(newest, flag("render", c.Etcd.Form), "--out="+c.Etcd.File)
@@ -102,8 +100,8 @@ func (c *Cluster) withService(d Disaster) Disaster {
 		line += " --recovery-key=FILE"
 	}
 
-	d.When += " If the etcdha service was lost too, finish by running this on the first new host " +
-		"(replace OTHERS with the other hosts, comma separated): " + line + " --hosts=OTHERS"
+	d.When += " If the etcdha service was lost too, " +
+		"finish by running this on the first new host (replace OTHERS with the other hosts, comma separated): " + line + " --hosts=OTHERS"
 	return d
 }
 

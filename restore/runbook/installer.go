@@ -33,8 +33,8 @@ func (c *Cluster) installerDisasters() []Disaster {
 
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir) + " --out=salvaged.db"
 	all = append(all, Disaster{
-		Title: "Quorum is lost for good, but some data remains", When: "Use the host with the newest data, as shown by etcdha member " +
-			"status. Writes that reached only the lost members cannot be recovered.",
+		Title: "Quorum is lost for good, but some data remains", When: "Use the host with the newest data, as shown by etcdha member status. " +
+			"Writes that reached only the lost members cannot be recovered.",
 		Steps: c.installerRestore(NewestMember, salvage, getSnapshot("salvaged.db"), "rm salvaged.db"),
 	})
 
@@ -51,8 +51,7 @@ func (c *Cluster) installerDataLost() Disaster {
 	d := Disaster{
 		Title: "All data are lost",
 		When: "Everything after the newest moment in the store is lost. To restore an earlier moment, add --at TIME to snapshot get. " +
-			"On new hosts, first install " +
-			c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain + ".",
+			"On new hosts, first install " + c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain + ".",
 	}
 
 	ofLineage := ` --cluster="$LINEAGE"` + c.storeFlags

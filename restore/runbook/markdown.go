@@ -115,8 +115,8 @@ func (c *Cluster) writeSettings(w io.Writer) {
 		}
 	}
 	if len(c.valuesOf("STORE")) > 1 {
-		fmt.Fprint(w, "    # if the stores have different credentials: copy the configuration to /etc/etcdha, with the secret files "+
-			"that it refers to\n")
+		fmt.Fprint(w,
+			"    # if the stores have different credentials: copy the configuration to /etc/etcdha, with the secret files that it refers to\n")
 	}
 	if slices.ContainsFunc(c.Connection, func(s string) bool { return strings.HasPrefix(s, "ETCDCTL_USER=") }) {
 		fmt.Fprint(w, "    # and the password of this user: ETCDHA_PASSWORD\n")

@@ -101,8 +101,8 @@ func (c *Cluster) inspectCommand() string {
 // chooseLineage returns the steps in which the operator lists the backups and sets the shell variable LINEAGE. The variable
 // selects the series of backups to restore from, because a store can hold several histories of a cluster.
 func (c *Cluster) chooseLineage() []Step {
-	const note = "If the list has several lineages, use the heading above this cluster's newest backup, and ignore clones. When this " +
-		"runbook was written, the lineage was:"
+	const note = "If the list has several lineages, use the heading above this cluster's newest backup, and ignore clones. " +
+		"When this runbook was written, the lineage was:"
 	return []Step{
 		{On: OneMember, Commands: []string{"etcdha snapshot list" + c.storeFlags}},
 		{Note: note, On: OneMember, Commands: []string{c.lineageSetting()}},

@@ -153,8 +153,8 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 }
 
 // errOtherLineage ends a session when the cluster's newest backups belong to a different lineage than the log.
-var errOtherLineage = errors.New("this change log cannot be continued: the cluster's newer backups belong to another lineage " +
-	"(a separate history of the cluster, such as the one that begins after a restore)")
+var errOtherLineage = errors.New("this change log cannot be continued: " +
+	"the cluster's newer backups belong to another lineage (a separate history of the cluster, such as the one that begins after a restore)")
 
 // maintain periodically merges the segments of the change log, and checks the backup on top of which the log would be
 // replayed. If such a replay is no longer possible, maintain returns an error, which ends the session. Errors from the

@@ -49,8 +49,8 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 		return nil
 	})
 	if err == nil && h.ambiguous() {
-		err = fmt.Errorf("%w: etcd has no keys at revision %d. In that case, a member's hash depends on "+
-			"how far its compaction has progressed", ErrNotComparable, revision)
+		err = fmt.Errorf("%w: etcd has no keys at revision %d. In that case, a member's hash depends on how far its compaction has progressed",
+			ErrNotComparable, revision)
 	}
 	if err != nil {
 		return 0, err

@@ -109,8 +109,9 @@ func (d *definition) version(stored string) (string, error) {
 		return stored, nil
 	}
 	if d.hasWebhook {
-		return stored, fail.WithHint(fmt.Errorf("stored in version %s, which the CRD no longer serves; only the CRD's conversion webhook "+
-			"can convert it to %s", stored, strings.Join(d.served, " or ")),
+		return stored, fail.WithHint(fmt.Errorf(
+			"stored in version %s, which the CRD no longer serves; only the CRD's conversion webhook can convert it to %s",
+			stored, strings.Join(d.served, " or ")),
 			"print it with --raw, and convert it to a served version by hand")
 	}
 	return slices.MaxFunc(d.served, apiversion.CompareKubeAwareVersionStrings), nil

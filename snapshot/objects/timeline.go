@@ -82,8 +82,8 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		return nil, fmt.Errorf("cannot read timestamps from Kubernetes Leases: %w", decryptErr)
 	}
 	if len(points) == 0 {
-		return nil, fail.WithHint(fail.Usagef("the snapshot has no Kubernetes Leases, which etcdha needs to convert a time to a "+
-			"revision"), "specify a revision instead of a time")
+		return nil, fail.WithHint(fail.Usagef(
+			"the snapshot has no Kubernetes Leases, which etcdha needs to convert a time to a revision"), "specify a revision instead of a time")
 	}
 
 	return &Timeline{longestInOrder(dropSkewedLeases(points))}, nil

@@ -28,8 +28,8 @@ func ParseDuration(s string) (time.Duration, error) {
 	return total, nil
 }
 
-var errForm = errors.New("use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length " +
-	"varies")
+var errForm = errors.New(
+	"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length varies")
 
 // formatDuration formats d in days and hours, as ParseDuration accepts them. If d is not a whole number of hours, it
 // uses Go's format.

@@ -49,8 +49,8 @@ etcdha snapshot save --store 'azblob://container/prefix?account=myaccount&auth=m
 ETCDHA_AZBLOB_TIER. Credentials come from the variables used by az, azcopy and Azure's SDKs, such as
 AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_CLIENT_SECRET.
 Set auth=managed to use the host's managed identity, or auth=cli to use your az login.`,
-		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. If the whole container already " +
-			"has an immutability policy, etcdha cannot detect that policy",
+		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. " +
+			"If the whole container already has an immutability policy, etcdha cannot detect that policy",
 	},
 	Parse: func(u *url.URL) (shortURL, placeURL string, err error) {
 		s, err := parse(u)

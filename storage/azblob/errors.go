@@ -180,10 +180,11 @@ var hints = map[string]string{
 	"AuthenticationFailed":      wrongCredentials,
 	"InvalidAuthenticationInfo": wrongCredentials + "; a token must come from the account's tenant",
 	"AuthorizationFailure":      "the account's network rules may be blocking this host. If the rules allow this host, " + wrongCredentials,
-	"AuthorizationPermissionMismatch": "these credentials lack a required permission: an identity needs a data role such as Storage " +
-		"Blob Data Contributor, even if it has the Owner role. A SAS needs the permissions rcwdl (read, create, write, delete, list)",
-	"KeyBasedAuthenticationNotPermitted": "the account does not allow access with account keys: use an Azure identity (see auth in " +
-		"docs/storage.md)",
+	"AuthorizationPermissionMismatch": "these credentials lack a required permission: " +
+		"an identity needs a data role such as Storage Blob Data Contributor, even if it has the Owner role. " +
+		"A SAS needs the permissions rcwdl (read, create, write, delete, list)",
+	"KeyBasedAuthenticationNotPermitted": "the account does not allow access with account keys: " +
+		"use an Azure identity (see auth in docs/storage.md)",
 	"AccountIsDisabled":    "the owner has disabled this account",
 	"AccountRequiresHttps": "use an endpoint with https://",
 	"BlobArchived":         archived,

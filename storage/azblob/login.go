@@ -178,8 +178,8 @@ func (l *login) chooseMethod(ownSecrets bool) error {
 	}
 	err := fail.As(fail.ErrPermanent, fmt.Errorf("%w: no Azure credentials were found", storage.ErrUnavailable))
 	return fail.WithHint(err,
-		"set %s. Alternatively, set auth=managed to use this host's identity, or auth=cli after az login. For the daemon, you can "+
-			"configure credentials for each store", strings.Join(names, " or "))
+		"set %s. Alternatively, set auth=managed to use this host's identity, or auth=cli after az login. "+
+			"For the daemon, you can configure credentials for each store", strings.Join(names, " or "))
 }
 
 // variableOf maps each method to the environment variable that usually holds its credentials.

@@ -62,8 +62,8 @@ func CheckPlace(rawURL, dir string) error {
 	}
 
 	return fail.WithHint(fail.Usagef(`the value that begins with "%s:" is neither a store URL nor an existing directory`, place),
-		"for a bucket, use s3://bucket/prefix, and add ?endpoint=URL if the server is not Amazon's. For a new directory with a colon "+
-			"in its name, use ./DIRECTORY")
+		"for a bucket, use s3://bucket/prefix, and add ?endpoint=URL if the server is not Amazon's. "+
+			"For a new directory with a colon in its name, use ./DIRECTORY")
 }
 
 // Open opens the store at rawURL, which is a URL or a directory. If create is true, as for a first backup, a missing

@@ -112,9 +112,8 @@ var hints = map[string]string{
 	codeForbidden:        "these credentials are wrong, or lack a required permission for this bucket or prefix",
 	"AllAccessDisabled":  "the owner has disabled access to this bucket",
 	"InvalidAccessKeyId": wrongCredentials,
-	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may be altering the request. The proxy must preserve the " +
-		"Host " +
-		"header (nginx: proxy_set_header Host $http_host)",
+	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may be altering the request. " +
+		"The proxy must preserve the Host header (nginx: proxy_set_header Host $http_host)",
 	codeUnknownUser:                      wrongCredentials,
 	"Unauthorized":                       wrongCredentials,
 	"InvalidTokenId":                     wrongCredentials,
@@ -132,10 +131,9 @@ var hints = map[string]string{
 }
 
 const (
-	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the AWS profile or role, or the keys set in etcdha's " +
-		"configuration"
-	noCredentials = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or this host's role. For the daemon, you can " +
-		"configure keys for each store"
+	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the AWS profile or role, or the keys set in etcdha's configuration"
+	noCredentials    = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or this host's role. " +
+		"For the daemon, you can configure keys for each store"
 	wrongRegion = "the bucket is in another region: set region to match, and update the endpoint setting if you use it"
 )
 

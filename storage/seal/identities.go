@@ -321,8 +321,9 @@ func (ids *Identities) decryptAt(stored io.ReaderAt, size int64) (io.ReaderAt, i
 // explain converts an error from age into [ErrNoIdentity], an error about an identity file, or [ErrDamaged].
 func (ids *Identities) explain(err error) error {
 	if noMatch, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return fail.As(ErrNoIdentity, fmt.Errorf("stored object is encrypted, and the given identity does not match (identities tried: "+
-			"%d, recipients: %d)", len(ids.all), len(noMatch.StanzaTypes)))
+		return fail.As(ErrNoIdentity, fmt.Errorf(
+			"stored object is encrypted, and the given identity does not match (identities tried: %d, recipients: %d)",
+			len(ids.all), len(noMatch.StanzaTypes)))
 	}
 	if own, ok := errors.AsType[*identityError](err); ok {
 		return own.err

@@ -87,8 +87,8 @@ func mainOf(host fs.FS) *Setup {
 	case len(others) == 1 && usual.Path == "":
 		return others[0]
 	}
-	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef("cannot tell which etcd to use: this host has several systemd "+
-		"units for etcd, such as %s", others[0].Path),
+	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef(
+		"cannot tell which etcd to use: this host has several systemd units for etcd, such as %s", others[0].Path),
 		"remove the unused units. The commands etcdha member join and etcdha member guard also accept --endpoints to select a unit")}
 }
 

@@ -80,8 +80,9 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 		return "", "", fail.WithHint(fail.Unsafef("%s was installed by an OS package, so the next package update would undo the change",
 			s.Path), "copy it to %s, and repeat the command", unitDirs[0])
 	}
-	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely: etcdha found no single place where it can edit "+
-		"the value without changing anything else", s.Path, initialCluster),
+	return "", "", fail.WithHint(fail.Unsafef(
+		"%s: --%s cannot be changed safely: etcdha found no single place where it can edit the value without changing anything else",
+		s.Path, initialCluster),
 		"remove any flags for discovery, and set these flags by hand: --%s=%s --%s=%s", initialCluster, cluster, initialClusterState, existing)
 }
 

@@ -78,14 +78,14 @@ func k0sRecovery(root string) *Recovery {
 		// Rejoin renames the pki directory as well as the etcd directory, because older k0s versions do not join a
 		// cluster if they find a CA.
 		Rejoin: []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start},
-		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, and save the output in the --token-file " +
-			"of this host's unit.** The unit of the cluster's first controller has no --token-file: on that host, add the flag, " +
-			"and run `systemctl daemon-reload`. Without a token, k0s bootstraps an empty cluster." + copyFiles,
+		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, " +
+			"and save the output in the --token-file of this host's unit.** The unit of the cluster's first controller has no --token-file: " +
+			"on that host, add the flag, and run `systemctl daemon-reload`. Without a token, k0s bootstraps an empty cluster." + copyFiles,
 	}
 }
 
-const copyFiles = " A new host also needs the configuration, edited for its own addresses. Copy the files that the configuration " +
-	"refers to, such as encryption keys."
+const copyFiles = " A new host also needs the configuration, edited for its own addresses. " +
+	"Copy the files that the configuration refers to, such as encryption keys."
 
 // ResetArgs returns the arguments that make k3s or RKE2 restore a snapshot. They include the unit's arguments, because
 // --cluster-reset does not read the unit. The result may contain a secret token.

@@ -71,8 +71,8 @@ func k0s(root, _ string) *Installer {
 		WorkDir:    root,
 
 		Log: "journalctl -u k0scontroller",
-		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave " +
-			"--peer-address ADDRESS. To add a controller, join it with a token from k0s token create --role=controller",
+		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave --peer-address ADDRESS. " +
+			"To add a controller, join it with a token from k0s token create --role=controller",
 		Configure: "with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config +
 			", then: systemctl restart k0scontroller",
 		Renew:    "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
@@ -111,8 +111,8 @@ func kubespray(_, _ string) *Installer {
 		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
 		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, CAKey: ssl + "/ca-key.pem", Reissued: ssl + "/node-*.pem",
 
-		Members: "Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the etcd " +
-			"group in its inventory. Update that group too, and set etcd_member_name for each host",
+		Members: "Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) " +
+			"from the etcd group in its inventory. Update that group too, and set etcd_member_name for each host",
 		Configure: "with Kubespray, put the setting in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, " +
 			"kube_kubeadm_apiserver_extra_args and so on",
 		Renew: `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,

@@ -117,8 +117,8 @@ var owners = []owner{
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/rke2/|/rke2-(server|agent)\.(service|env)$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/rke2\b|^RKE2_[A-Z_]+=|rancher/hardened-kubernetes|/var/lib/rancher/rke2\b`),
 		reason:  "belongs to RKE2, which writes its control-plane manifests itself",
-		instead: "add or remove RKE2 server nodes to change the etcd members. Each apiserver uses its local member. The settings are " +
-			"in /etc/rancher/rke2/config.yaml",
+		instead: "add or remove RKE2 server nodes to change the etcd members. " +
+			"Each apiserver uses its local member. The settings are in /etc/rancher/rke2/config.yaml",
 	}, {
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/k3s/|/k3s(-agent)?\.service(\.env)?$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/k3s\b|^K3S_[A-Z_]+=|--datastore-endpoint\b|/k3s($|[\s"'])`),
@@ -128,43 +128,43 @@ var owners = []owner{
 	}, {
 		content: topKey(`datastore-endpoint|etcd-arg|kube-apiserver-arg|etcd-snapshot-[a-z-]+`),
 		reason:  "is a k3s or RKE2 configuration file",
-		instead: "for an external etcd, change datastore-endpoint by hand and restart the service. For the embedded etcd, add or " +
-			"remove server nodes",
+		instead: "for an external etcd, change datastore-endpoint by hand and restart the service. " +
+			"For the embedded etcd, add or remove server nodes",
 	}, {
 		path:    regexp.MustCompile(`/var/snap/microk8s/|/snap\.microk8s\.[^/]*$`),
 		content: regexp.MustCompile(`/var/snap/microk8s/|\$\{?SNAP_(DATA|COMMON)\b`),
 		reason:  "belongs to MicroK8s",
-		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then run `microk8s stop` and `microk8s start`. With the " +
-			"default datastore (dqlite), add and remove nodes with `microk8s join` and `microk8s remove-node`",
+		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then run `microk8s stop` and `microk8s start`. " +
+			"With the default datastore (dqlite), add and remove nodes with `microk8s join` and `microk8s remove-node`",
 	}, {
 		path:    regexp.MustCompile(`/var/lib/k0s/|/etc/k0s/|/k0s(controller|worker)\.service$`),
 		content: regexp.MustCompile(`(?m)\bapiVersion["']?:\s*["']?[a-z0-9.]*k0sproject\.io/|^ExecStart=\S*/k0s\b`),
 		reason:  "belongs to k0s, which starts kube-apiserver itself",
-		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the k0s configuration and restart " +
-			"k0s. For the built-in etcd, add or remove controllers (`k0s etcd leave`)",
+		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the k0s configuration and restart k0s. " +
+			"For the built-in etcd, add or remove controllers (`k0s etcd leave`)",
 	}, {
 		content:      regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
 		extraContent: regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
 		reason:       "is a Talos machine configuration, and Talos sets the server list itself",
-		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
-			"members`, `talosctl reset`)",
+		instead: "let Talos manage the server list. " +
+			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
 		content:      topKey(`cluster`),
 		extraContent: regexp.MustCompile(`(?m)^ +apiServer:`),
 		reason:       "is a patch for a Talos machine configuration, and Talos sets the server list itself",
-		instead: "remove the server list from the patch, and let Talos manage the list. To change the etcd members, add or remove " +
-			"control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: "remove the server list from the patch, and let Talos manage the list. " +
+			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
 		content: regexp.MustCompile(`\btalos\.dev/config-version\b`),
 		reason:  "belongs to Talos, which writes its control-plane manifests itself",
-		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
-			"members`, `talosctl reset`)",
+		instead: "let Talos manage the server list. " +
+			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
 		path:    regexp.MustCompile(`/etc/kubernetes/static-pod-resources/`),
 		content: regexp.MustCompile(`["']?namespace["']?: *["']?openshift-kube-apiserver\b|["']?apiServerArguments["']?:|\bapiVersion["']?: *["']?[a-z.]+\.openshift\.io/`),
 		reason:  "belongs to OpenShift, whose operators manage this file",
-		instead: "follow OpenShift's procedure to replace the control plane machine or member. The etcd and kube-apiserver operators " +
-			"then update the list",
+		instead: "follow OpenShift's procedure to replace the control plane machine or member. " +
+			"The etcd and kube-apiserver operators then update the list",
 	}, {
 		content: regexp.MustCompile(`\bapiVersion["']?: *["']?kops\.k8s\.io/|\bdns\.alpha\.kubernetes\.io/(internal|external)\b|` +
 			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // matches kOps clusters without DNS records
@@ -177,8 +177,9 @@ var owners = []owner{
 	}, {
 		content: apiGroup(`cluster\.x-k8s\.io`),
 		reason:  "belongs to Cluster API",
-		instead: "for an external etcd, change spec.kubeadmConfigSpec.clusterConfiguration.etcd.external.endpoints of the " +
-			"KubeadmControlPlane in the management cluster. This replaces the machines. For a stacked etcd, add or remove machines",
+		instead: "for an external etcd, " +
+			"change spec.kubeadmConfigSpec.clusterConfiguration.etcd.external.endpoints of the KubeadmControlPlane in the management cluster. " +
+			"This replaces the machines. For a stacked etcd, add or remove machines",
 	}, {
 		content:      topKey(`services`),
 		extraContent: regexp.MustCompile(`(?m)^ +kube-api:`),

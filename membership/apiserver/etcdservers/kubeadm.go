@@ -172,8 +172,8 @@ func (c *configuration) readEndpoints() error {
 	}
 
 	if len(c.replacements(probeServers)) == 0 {
-		return c.refuse("endpoints", ExternalEndpoints+" cannot be edited: it has an alias, a comment inside [...], or an item that is "+
-			"not on its own line", instead)
+		return c.refuse("endpoints",
+			ExternalEndpoints+" cannot be edited: it has an alias, a comment inside [...], or an item that is not on its own line", instead)
 	}
 	return nil
 }

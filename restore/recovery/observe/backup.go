@@ -90,8 +90,9 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 	}
 
 	if b := choice.Outlived(); b != nil && !b.HasLostKubernetes(choice.Backup) {
-		add("the newer, suspicious backup "+b.ID, "suspicious backups of more than a day: the newest is %[1]s, which %[2]s. "+
-			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious)
+		add("the newer, suspicious backup "+b.ID,
+			"suspicious backups of more than a day: the newest is %[1]s, which %[2]s. To use it, first run: etcdha snapshot accept %[1]s",
+			b.ID, b.Suspicious)
 	}
 
 	// Best effort: credentials may cover only one cluster name.

@@ -25,8 +25,7 @@ func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*sourc
 
 	hint := "to list all restorable moments: etcdha snapshot list --history"
 	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
-		hint = "to restore the last backup before that time, use: --at " + before.Backup.ID + "\nthe change log may have a later " +
-			"moment; " + hint
+		hint = "to restore the last backup before that time, use: --at " + before.Backup.ID + "\nthe change log may have a later moment; " + hint
 	}
 	return nil, fail.WithHint(fail.Usagef("neither the change log nor a backup covers that moment"), "%s", hint)
 }

@@ -45,8 +45,9 @@ list in etcd. Without quorum, the agent changes nothing. SIGTERM stops the agent
 // agentFlags returns the flags that are specific to the agent.
 func (o *followOptions) agentFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen, Usage: "serve /healthz, /readyz and " +
-			"/metrics at `HOST:PORT` (HTTPS, with the apiserver's certificate) or unix:///PATH; an empty value disables this"},
+		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen,
+			Usage: "serve /healthz, /readyz and /metrics at `HOST:PORT` (HTTPS, with the apiserver's certificate) or unix:///PATH; " +
+				"an empty value disables this"},
 		&cli.DurationFlag{
 			Name:        "interval",
 			Aliases:     []string{"period"},

@@ -69,8 +69,7 @@ func ParseTime(flag, value string) (time.Time, error) {
 	t, ok := duration.ParseTime(value, Now())
 	if !ok {
 		return t, fail.WithHint(fail.Usagef("--%s %q is not a time", flag, value),
-			"for example --%s 2026-11-20T23:52:11Z (UTC), 2026-11-21T00:52:11+01:00 (with a time zone offset), "+
-				"or 15m (15 minutes ago)", flag)
+			"for example --%s 2026-11-20T23:52:11Z (UTC), 2026-11-21T00:52:11+01:00 (with a time zone offset), or 15m (15 minutes ago)", flag)
 	}
 	return t, nil
 }

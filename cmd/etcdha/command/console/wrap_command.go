@@ -35,8 +35,8 @@ var (
 )
 
 // sentenceWords are English words that mark the end of a command inside a sentence.
-var sentenceWords = strings.Fields("says shows prints finds and or but if as that which the this its is are " +
-	"has does can cannot would of on in to for with")
+var sentenceWords = strings.Fields(
+	"says shows prints finds and or but if as that which the this its is are has does can cannot would of on in to for with")
 
 // unbreakable returns the length of the command or word with which s begins, in bytes.
 func unbreakable(s string) int {

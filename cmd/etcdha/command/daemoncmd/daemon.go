@@ -96,8 +96,8 @@ SIGHUP; an invalid configuration is ignored. See docs/daemon.md.`,
 }
 
 func configFlag(config *string) cli.Flag {
-	return &cli.StringFlag{Name: "config", Destination: config, Usage: "`FILE` with clusters, stores and schedules; " +
-		"docs/daemon-config.md describes every setting", EnvVars: []string{"ETCDHA_CONFIG"}}
+	return &cli.StringFlag{Name: "config", Destination: config,
+		Usage: "`FILE` with clusters, stores and schedules; docs/daemon-config.md describes every setting", EnvVars: []string{"ETCDHA_CONFIG"}}
 }
 
 // findConfig returns the path of the configuration: the given path, or else the systemd service's default.

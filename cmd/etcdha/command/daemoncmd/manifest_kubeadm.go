@@ -77,8 +77,8 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 		return nil, nil, fail.WithHint(fail.Usagef("a backup schedule is required"), "for hourly backups, give --schedule '0 * * * *'")
 	}
 	if variable := cmdline.Env("sign-key")[0]; os.Getenv(variable) != "" {
-		return nil, nil, fail.WithHint(fail.Usagef("%s is set, but the CronJob would not use that key: "+
-			"a CronJob gets its signing key only from a configuration file", variable),
+		return nil, nil, fail.WithHint(fail.Usagef(
+			"%s is set, but the CronJob would not use that key: a CronJob gets its signing key only from a configuration file", variable),
 			"use --config with a file that sets signKeyFile, or unset %s for unsigned backups", variable)
 	}
 
@@ -148,8 +148,8 @@ func (o *kubeadmOptions) checkNotConfigured(configPath string, hasVolume bool) e
 	for _, store := range stores {
 		isReplacedByVolume := hasVolume && store.IsDirectory()
 		if !isReplacedByVolume && o.store.MayName(store) {
-			return fail.WithHint(fail.Usagef("%s configures this store. A CronJob made from flags would write to the same store "+
-				"without the settings in that file", file.Path),
+			return fail.WithHint(fail.Usagef(
+				"%s configures this store. A CronJob made from flags would write to the same store without the settings in that file", file.Path),
 				"to use the settings in that file, such as encryption and locks, run: etcdha cronjob manifest --image IMAGE\n"+
 					"to make the CronJob from flags anyway, give it a different store: another bucket, prefix or directory")
 		}

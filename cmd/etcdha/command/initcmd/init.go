@@ -91,8 +91,7 @@ them and on this host. After you change the configuration, run init with --hosts
 				Destination: &o.recoveryKey,
 				Value:       "etcdha-recovery-key.txt",
 				Action:      cmdline.NotEmpty("recovery-key"),
-				Usage: "`FILE` to write the new recovery key to; " +
-					"to set up etcdha again after losing all nodes, pass your saved key file",
+				Usage:       "`FILE` to write the new recovery key to; to set up etcdha again after losing all nodes, pass your saved key file",
 			},
 			&cli.StringFlag{
 				Name:        "config",

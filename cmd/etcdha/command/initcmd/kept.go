@@ -35,8 +35,9 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 	case found.From == nil || !isRecipient(key.Recipients()[0], found.From):
 		return nil, nil
 	case errors.Is(err, seal.ErrNoIdentity):
-		return nil, existingKeysError(fmt.Errorf("%s is not the recovery key: it can decrypt the data in backup %s, "+
-			"but not the etcdha configuration saved in that backup", s.recoveryKey, found.From.ID))
+		return nil, existingKeysError(fmt.Errorf(
+			"%s is not the recovery key: it can decrypt the data in backup %s, but not the etcdha configuration saved in that backup",
+			s.recoveryKey, found.From.ID))
 	case errors.Is(err, installation.ErrOutdated):
 		s.warn("left out", "%v", err)
 		return nil, nil
@@ -106,8 +107,8 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.warn("recipient", "%s is not a recipient of backup %s, but new backups will be encrypted to this key: "+
-				"make sure that this key is yours",
+			s.warn("recipient",
+				"%s is not a recipient of backup %s, but new backups will be encrypted to this key: make sure that this key is yours",
 				recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)

@@ -31,12 +31,14 @@ func (s *setup) warnOfGuard() {
 
 func (s *setup) printReminders(f *config.File) {
 	if len(pingURLs(f)) == 0 {
-		console.Printf(s.out, "\nIf all daemons are down, no webhook is called. To be alerted anyway, use a dead man's switch: set a "+
-			"job's pingUrlFile in %s.\n", s.config)
+		console.Printf(s.out,
+			"\nIf all daemons are down, no webhook is called. To be alerted anyway, use a dead man's switch: set a job's pingUrlFile in %s.\n",
+			s.config)
 	}
 	if s.hasRecoveryKey(f) {
-		console.Printf(s.out, "\nSave %s in your password manager, then delete it from this host. "+
-			"If all nodes are lost, only that key can decrypt the backups.\n", s.recoveryKey)
+		console.Printf(s.out,
+			"\nSave %s in your password manager, then delete it from this host. If all nodes are lost, only that key can decrypt the backups.\n",
+			s.recoveryKey)
 	}
 }
 

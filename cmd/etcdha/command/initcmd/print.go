@@ -38,8 +38,8 @@ func (s *setup) printValues(f *config.File) error {
 		return err
 	}
 
-	console.Printf(s.out, "\nThe chart reads the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha "+
-		"--from-file=%s\n", text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
+	console.Printf(s.out, "\nThe chart reads the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha --from-file=%s\n",
+		text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
 	console.PrintNext(s.out, "helm install etcdha deploy/helm/etcdha -n kube-system --set image.repository=IMAGE --values FILE")
 	return nil
 }

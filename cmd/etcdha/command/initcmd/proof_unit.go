@@ -144,8 +144,8 @@ func (o *outcome) err() error {
 
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
 	if len(missing) > 0 {
-		hints = append(hints, fmt.Sprintf("this shell sets %s, but the service does not; to pass these variables to the service, "+
-			"run:", strings.Join(missing, ", ")),
+		hints = append(hints, fmt.Sprintf("this shell sets %s, but the service does not; to pass these variables to the service, run:",
+			strings.Join(missing, ", ")),
 			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), systemd.EnvironmentFile))
 	}
 

@@ -83,8 +83,8 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	}})
 	stop()
 	if err := cmp.Or(err, missing); err != nil {
-		return fail.WithHint(err, "to see the result of each test: etcdha storage check\n"+
-			"to see the required S3 permissions: etcdha init --print policy")
+		return fail.WithHint(err,
+			"to see the result of each test: etcdha storage check\nto see the required S3 permissions: etcdha init --print policy")
 	}
 
 	s.ok("store", "%s", store)

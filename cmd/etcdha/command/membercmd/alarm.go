@@ -181,8 +181,8 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 			warn("%s is down: if its db is full, the alarm will return when the member starts. In that case, "+
 				"run etcdha member defrag and etcdha alarm disarm again", m.Label())
 		case m.Status.Full() && m.Learner:
-			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. A learner cannot be defragmented: run "+
-				"%s, then add the member again",
+			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. "+
+				"A learner cannot be defragmented: run %s, then add the member again",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), seen.Layout().Remove(m.Label()))
 		case m.Status.Full():
 			warn("the db on member %s is still %s (quota: %s), so the alarm will come back",

@@ -47,8 +47,8 @@ adds or replaces the member. The member then receives the data from the cluster,
 a voter when it has caught up. If the disk is empty and the cluster has no quorum, the
 command waits and does not start etcd. You can repeat the command at any time.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
-			peerURLsFlag(&o.peerURLs, "peer `URL`s of the member, comma separated (default: from its manifest or unit, or else the "+
-				"address that this host uses to reach the other members)"),
+			peerURLsFlag(&o.peerURLs, "peer `URL`s of the member, comma separated "+
+				"(default: from its manifest or unit, or else the address that this host uses to reach the other members)"),
 			&cli.StringFlag{
 				Name:        "data-dir",
 				Destination: &o.dataDir,
@@ -173,8 +173,8 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
 		} else if damage != nil {
 			// Start etcd despite the damage, and only warn. Without this member, the cluster may never regain quorum.
-			j.Log.Warn("the data are damaged", "error", damage, "hint", "if other members are running, pass their URLs with "+
-				"--endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
+			j.Log.Warn("the data are damaged", "error", damage, "hint",
+				"if other members are running, pass their URLs with --endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
 
 		if j.step.dryRun {
@@ -237,8 +237,9 @@ func (j *joiner) checkCredentials() error {
 	if j.service.Setup.Path != "" {
 		return err
 	}
-	return fail.WithHint(err, "this host has no unit or manifest of etcd that names its certificates. To set it up like the others, "+
-		"run on the host of a member: %s", advice.Hosts.Add(cmp.Or(append(etcdclient.Hosts(j.urls...), advice.NewHost)...)))
+	return fail.WithHint(err,
+		"this host has no unit or manifest of etcd that names its certificates. To set it up like the others, run on the host of a member: %s",
+		advice.Hosts.Add(cmp.Or(append(etcdclient.Hosts(j.urls...), advice.NewHost)...)))
 }
 
 // resume starts the etcd of a learner that already has data. Such a learner remains when an earlier run exits before

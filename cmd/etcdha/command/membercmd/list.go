@@ -42,8 +42,7 @@ quorum, the list comes from the members that respond, with a warning on stderr.`
 				Destination: &o.consistency,
 				Value:       "l",
 				Action:      cmdline.OneOf("consistency", "l", "s"),
-				Usage: "`MODE`: l (linearizable) or s (serializable: one member's view); if you specify l, the command fails if quorum " +
-					"is lost",
+				Usage:       "`MODE`: l (linearizable) or s (serializable: one member's view); if you specify l, the command fails if quorum is lost",
 			},
 		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(listMembers, o),

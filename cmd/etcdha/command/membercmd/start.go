@@ -30,8 +30,8 @@ func (o *startOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		option.RenderFlag(&o.render, "print the configuration of the new member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
-		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"), Usage: "shell `COMMAND` to run " +
-			"after each step and whenever a new etcd must be started; it receives the step as JSON on stdin"},
+		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"),
+			Usage: "shell `COMMAND` to run after each step and whenever a new etcd must be started; it receives the step as JSON on stdin"},
 	}
 }
 

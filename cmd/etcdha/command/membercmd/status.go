@@ -51,8 +51,7 @@ compared with the newest backup in it. The exit code is 1 if quorum is lost, and
 			&cli.BoolFlag{
 				Name:        "hash",
 				Destination: &o.hash,
-				Usage: "compare the members' data by hashing it, one member at a time; each member pauses writes for about half " +
-					"a second per GB",
+				Usage:       "compare the members' data by hashing it, one member at a time; each member pauses writes for about half a second per GB",
 			},
 		}, o.cluster.Etcd.Flags(), o.store.Flags()),
 		Action: cmdline.Action(memberStatus, o),

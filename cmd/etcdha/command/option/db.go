@@ -204,8 +204,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 	if err != nil {
 		if in.DB != nil && !in.DB.HasDigest() {
 			err = fail.WithHint(err,
-				"a db that was copied while etcd was running is inconsistent: take a snapshot, or stop etcd and copy the whole data "+
-					"directory")
+				"a db that was copied while etcd was running is inconsistent: take a snapshot, or stop etcd and copy the whole data directory")
 		}
 		return nil, errors.Join(err, in.Close())
 	}

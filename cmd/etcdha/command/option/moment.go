@@ -169,8 +169,7 @@ func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	if !ok {
 		_, first := timeline.Time(0)
 		return 0, fail.WithHint(fail.Usagef("the snapshot's history begins at %s, which is later than --at %s", InUTC(first), o.at),
-			"use --at %s for the earliest moment, or omit --at and pass @%s as the backup id, "+
-				"which selects the last backup before that time",
+			"use --at %s for the earliest moment, or omit --at and pass @%s as the backup id, which selects the last backup before that time",
 			InUTC(first), InUTC(o.time))
 	}
 
@@ -190,8 +189,8 @@ func InUTC(t time.Time) string {
 // Print prints the revision to which the snapshot was rolled back, and names the data that cannot be rolled back.
 func (o *Moment) Print(w io.Writer) {
 	if o.chosen > 0 {
-		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version have no history, "+
-			"so they are from the time of the snapshot\n", o.chosen)
+		fmt.Fprintf(w,
+			"  moment     revision %d; users, alarms and the cluster version have no history, so they are from the time of the snapshot\n", o.chosen)
 	}
 }
 

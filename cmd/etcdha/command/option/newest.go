@@ -42,8 +42,8 @@ func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, c
 
 func (o *Source) suspiciousError(c *cmdline.Call, ref string, choice *source.Choice, newer *snapshot.Backup) error {
 	err := fail.Usagef("%q is ambiguous: the cluster has taken only suspicious backups for more than a day", ref)
-	return fail.WithHint(err, "run the line for the state that you want:\n%s\n%s\n"+
-		"if the newer backups have the right data, make %q select them from now on:\n  %s",
+	return fail.WithHint(err,
+		"run the line for the state that you want:\n%s\n%s\nif the newer backups have the right data, make %q select them from now on:\n  %s",
 		candidate("the newest backup, which is suspicious", newer, Retype(c, newer.ID)),
 		candidate("the last trusted backup", choice.Backup, commandFor(c, choice)),
 		ref, "etcdha snapshot accept "+newer.ID+o.Store.Repeat(c))

@@ -40,8 +40,9 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		return nil, nil, err
 	}
 	if keys.Lineage != "" {
-		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the slash and what follows it. That part selects a lineage "+
-			"(one history of the cluster), which snapshot save determines automatically", o.Cluster), "pass only the cluster name")
+		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the slash and what follows it. "+
+			"That part selects a lineage (one history of the cluster), which snapshot save determines automatically",
+			o.Cluster), "pass only the cluster name")
 	}
 
 	stores, errs := openTargets(ctx, c, o, keys.Cluster, s.File != "" || s.Out != nil)
@@ -63,8 +64,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		s.Catalogs = append(s.Catalogs, &catalog)
 		urls = append(urls, url)
 		if s.Seal.Recipients == nil && o.mayLackKeys {
-			c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys "+
-				"for this cluster and store",
+			c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys for this cluster and store",
 				"store", catalog.Store.String(),
 				"hint", "give --encrypt-to; or give --config FILE, where FILE lists this store as one of the cluster's stores")
 		} else if s.Seal.Recipients == nil {
@@ -103,7 +103,8 @@ func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string,
 // WarnUnencrypted warns of unencrypted backups in a bucket.
 func WarnUnencrypted(log *slog.Logger, url string, store storage.Store) {
 	if !kinds.IsDirectory(url) {
-		log.Warn("the backup is stored unencrypted: anyone who can read the bucket can read every Secret in the cluster; encrypt with "+
-			"--encrypt-to", "store", store.String())
+		log.Warn(
+			"the backup is stored unencrypted: anyone who can read the bucket can read every Secret in the cluster; encrypt with --encrypt-to",
+			"store", store.String())
 	}
 }

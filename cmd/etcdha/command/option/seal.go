@@ -32,8 +32,8 @@ func (o *Seal) Flags() []cli.Flag {
 			Usage:       "`METHOD` of compression: zstd or none",
 			EnvVars:     []string{"ETCDHA_COMPRESS"},
 		},
-		&cli.IntFlag{Name: "compress-level", Destination: &o.level, Value: 1, Usage: "zstd compression `LEVEL`, 1 to 22; higher levels " +
-			"are slower and save little space", EnvVars: []string{"ETCDHA_COMPRESS_LEVEL"}},
+		&cli.IntFlag{Name: "compress-level", Destination: &o.level, Value: 1,
+			Usage: "zstd compression `LEVEL`, 1 to 22; higher levels are slower and save little space", EnvVars: []string{"ETCDHA_COMPRESS_LEVEL"}},
 	)
 }
 

@@ -113,8 +113,8 @@ func (o options) addTo(command *cli.Command) {
 		Destination: &named,
 		Action:      cmdline.NotEmpty("config"),
 		EnvVars:     []string{"ETCDHA_CONFIG"},
-		Usage: "daemon configuration `FILE` that supplies the stores, keys, cluster and connection; use " + os.DevNull + " to " +
-			"read no configuration",
+		Usage: "daemon configuration `FILE` that supplies the stores, keys, cluster and connection; " +
+			"use " + os.DevNull + " to read no configuration",
 		DefaultText: DefaultConfig,
 	})
 

@@ -120,8 +120,8 @@ func (r *request) choose(s *Settings, f *config.File) error {
 		return r.undecided(f)
 	}
 	if r.lacksStore() && s.Cluster == nil {
-		err := fail.Usagef("no store given. The configured store is not used, because etcdha cannot confirm "+
-			"that the endpoints belong to the cluster configured in %s", f.Path)
+		err := fail.Usagef("no store given. "+
+			"The configured store is not used, because etcdha cannot confirm that the endpoints belong to the cluster configured in %s", f.Path)
 		return fail.WithHint(err, "give --store, or omit --endpoints and ETCDCTL_ENDPOINTS")
 	}
 	return nil
@@ -154,8 +154,7 @@ func (r *request) undecided(f *config.File) error {
 
 	err := fail.Usagef("choose one of the clusters configured in %s: %s", f.Path, strings.Join(names, ", "))
 	if r.name != "" {
-		return fail.WithHint(err, "the configuration has no cluster %q. If a store has backups under that name, "+
-			"pass --store to use them", r.name)
+		return fail.WithHint(err, "the configuration has no cluster %q. If a store has backups under that name, pass --store to use them", r.name)
 	}
 	return fail.WithHint(err, "set ETCDHA_CLUSTER, or pass --cluster NAME if the command supports that flag")
 }

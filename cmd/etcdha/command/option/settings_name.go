@@ -103,8 +103,8 @@ func (s *Salvage) keepApart(o *Store) {
 		return
 	}
 	if id := s.Members[0].Cluster; id != 0 && fmt.Sprintf("%x", id) != clusterID(s.Newest.Cluster.Lineage) {
-		o.dropName(s.call, "the data directory and the newest backup belong to different clusters: using the backups under the cluster "+
-			"name "+DefaultName)
+		o.dropName(s.call,
+			"the data directory and the newest backup belong to different clusters: using the backups under the cluster name "+DefaultName)
 		s.Newest = nil
 	}
 }

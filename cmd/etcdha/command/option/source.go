@@ -138,8 +138,9 @@ func (o *Source) withLineages(c *cmdline.Call, arg string, err error) error {
 
 	if several.InOneStore {
 		newest := several.Newest[len(several.Newest)-1]
-		hint += fmt.Sprintf("\nif the cluster with the newest backup has replaced the others, make %q select it from now on:\n"+
-			"  etcdha snapshot accept %s%s", arg, newest.ID, o.Store.Repeat(c))
+		hint += fmt.Sprintf(
+			"\nif the cluster with the newest backup has replaced the others, make %q select it from now on:\n  etcdha snapshot accept %s%s",
+			arg, newest.ID, o.Store.Repeat(c))
 	}
 	return fail.ReplaceHint(err, "%s", hint)
 }

@@ -16,8 +16,9 @@ func EtcdFlag(etcd *string) cli.Flag {
 
 // SpoolFlag returns --spool-dir.
 func SpoolFlag(dir *string) cli.Flag {
-	return &cli.StringFlag{Name: "spool-dir", Destination: dir, Usage: "`DIR` for temporary files, which need as much space as the db " +
-		"(default: the temporary directory)", EnvVars: []string{"ETCDHA_SPOOL_DIR"}}
+	return &cli.StringFlag{Name: "spool-dir", Destination: dir,
+		Usage:   "`DIR` for temporary files, which need as much space as the db (default: the temporary directory)",
+		EnvVars: []string{"ETCDHA_SPOOL_DIR"}}
 }
 
 // NewSpoolDir creates a directory for temporary files. It first removes the directories that killed processes have left.

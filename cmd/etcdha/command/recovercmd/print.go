@@ -96,8 +96,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	}
 	for _, u := range plan.Abandoned {
 		console.Printf(c.Stdout,
-			"Host %s is treated as permanently lost. Never start its etcd with its existing data, even though that data may be "+
-				"newer.\n", u.Label())
+			"Host %s is treated as permanently lost. Never start its etcd with its existing data, even though that data may be newer.\n", u.Label())
 	}
 	printLoss(c, plan.Loss, v.GoesBack())
 }

@@ -85,8 +85,9 @@ func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.Vie
 	}
 
 	if len(v.Moves) > 0 {
-		o.result.addTask("Other machines and ConfigMaps may still have the old addresses (docs/recover.md#new-addresses). "+
-			"To see which nodes have not come back", "kubectl get nodes")
+		o.result.addTask(
+			"Other machines and ConfigMaps may still have the old addresses (docs/recover.md#new-addresses). To see which nodes have not come back",
+			"kubectl get nodes")
 	}
 }
 

@@ -74,15 +74,13 @@ An object that another tool has written to S3 works like a file.`,
 				Name:        "hosts",
 				Destination: &o.hosts,
 				Action:      cmdline.NoneEmpty("hosts"),
-				Usage: "control-plane `HOST`s as [USER@]HOST[:PORT], comma separated " +
-					"(default: this host and the members listed in its data)",
+				Usage:       "control-plane `HOST`s as [USER@]HOST[:PORT], comma separated (default: this host and the members listed in its data)",
 			},
 			&cli.StringFlag{
 				Name:        "target",
 				Destination: &o.target,
 				Action:      cmdline.NotEmpty("target"),
-				Usage: "rebuild the cluster with the members listed in this `FILE` (same format as for member apply); the hosts " +
-					"can be new",
+				Usage:       "rebuild the cluster with the members listed in this `FILE` (same format as for member apply); the hosts can be new",
 			},
 			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"),
 				Usage: "name or address of a `HOST` that is permanently lost; may be repeated"},

@@ -139,8 +139,8 @@ func (o *restoreCheckOptions) refuseOwn(
 
 	own, err := src.Catalog.SameLife(ctx, src.Backup, restored.Status)
 	if err == nil && own {
-		return fail.WithHint(fail.Usagef("cannot check a restore against %s: that backup was taken from this cluster, and the cluster "+
-			"has not been restored since", src.Name),
+		return fail.WithHint(fail.Usagef(
+			"cannot check a restore against %s: that backup was taken from this cluster, and the cluster has not been restored since", src.Name),
 			"this command compares a restored cluster with the backup that it was restored from. "+
 				"If you have just restored the cluster, then either etcd does not use the restored directory, "+
 				"or this backup is the wrong one, because it was taken after that restore\n"+

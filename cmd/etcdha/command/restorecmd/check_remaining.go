@@ -21,8 +21,9 @@ func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, re
 		"their caches can be newer than the snapshot.\n  On each node:\n    systemctl restart kubelet\n")
 
 	if restored.NodesErr != nil {
-		console.Printf(w, "- delete nodes that have not come back. Look for them with kubectl get nodes, "+
-			"because etcdha could not list the nodes: %v\n", restored.NodesErr)
+		console.Printf(w,
+			"- delete nodes that have not come back. Look for them with kubectl get nodes, because etcdha could not list the nodes: %v\n",
+			restored.NodesErr)
 	} else if lost := check.MissingNodes(restored.Nodes, cmdline.Now(), option.Retype(c, src.Name)); lost != "" {
 		fmt.Fprintf(w, "- %s\n", lost) // several lines, in which node names are already quoted
 	}

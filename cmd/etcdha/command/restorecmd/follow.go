@@ -84,8 +84,8 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	state, _ := monitor.current()
 	switch {
 	case errors.Is(err, replay.ErrRestored):
-		console.Printf(c.Stdout, "A member was restored in %s. Once that member is running, "+
-			"remove the standby db, which is no longer needed:\n  rm -r %s\n", o.dataDir,
+		console.Printf(c.Stdout,
+			"A member was restored in %s. Once that member is running, remove the standby db, which is no longer needed:\n  rm -r %s\n", o.dataDir,
 			text.Quote(filepath.Join(o.dataDir, datadir.Standby)))
 	case ctx.Err() == nil || state.Revision == 0:
 		return err

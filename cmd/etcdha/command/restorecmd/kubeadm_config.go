@@ -125,8 +125,9 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 		return err
 	}
 	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
-		return fail.WithHint(fail.Unsafef("kubeadm would create new CAs in %s, because that is the cluster's certificatesDir "+
-			"and it has no ca.crt. The existing CAs are in %s", dir, host.KubeadmPKI),
+		return fail.WithHint(fail.Unsafef(
+			"kubeadm would create new CAs in %s, because that is the cluster's certificatesDir and it has no ca.crt. The existing CAs are in %s",
+			dir, host.KubeadmPKI),
 			"move the existing CAs to %s, then replace %s with a link to %[1]s", dir, host.KubeadmPKI)
 	}
 
@@ -270,8 +271,8 @@ func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.Kubeadm
 
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
 	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
-		c.Log.Warn("kube-proxy and the other nodes still connect to the address of the old control-plane host, because the cluster has "+
-			"no controlPlaneEndpoint. Assign the old address to this host, so that they can reach the apiserver",
+		c.Log.Warn("kube-proxy and the other nodes still connect to the address of the old control-plane host, "+
+			"because the cluster has no controlPlaneEndpoint. Assign the old address to this host, so that they can reach the apiserver",
 			"address", cluster.APIServers[0].String())
 	}
 }

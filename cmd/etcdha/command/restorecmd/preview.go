@@ -193,8 +193,8 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 
 	switch {
 	case present == "":
-		fmt.Fprint(w, "\nCannot show which objects will be lost: the live cluster is not responding. "+
-			"Use --against to compare with a newer snapshot\n")
+		fmt.Fprint(w,
+			"\nCannot show which objects will be lost: the live cluster is not responding. Use --against to compare with a newer snapshot\n")
 	case len(p.Gone) == 0:
 		console.Printf(w, "\nEvery object in %s is also in the snapshot, possibly in an older version\n", present)
 	default:

@@ -46,8 +46,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 				"EMERGENCY  the data comes from one surviving member; other members may have had newer writes"))
 	}
 	if src.Backup != nil && src.Backup.Missing != "" {
-		console.Printf(w, "  %s    revisions are missing from the backup: %s. "+
-			"Objects may be outdated or missing, and deleted objects may reappear\n",
+		console.Printf(w,
+			"  %s    revisions are missing from the backup: %s. Objects may be outdated or missing, and deleted objects may reappear\n",
 			console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
 	}
 	if src.Backup != nil && !src.Backup.Trusted() {
@@ -108,16 +108,16 @@ func printIdentity(w io.Writer, o restore.Options) {
 // downgrade that was in progress.
 func printInherited(w io.Writer, r *dbfile.Report) {
 	if r.AuthEnabled {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, "users      authentication is on, with the users, roles and passwords "+
-			"from the time of the snapshot"))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow,
+			"users      authentication is on, with the users, roles and passwords from the time of the snapshot"))
 	}
 	for _, a := range r.Alarms {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("alarm      %s is set in the snapshot and blocks writes; "+
-			"once the cluster is up, run: etcdctl alarm disarm", a.Type)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf(
+			"alarm      %s is set in the snapshot and blocks writes; once the cluster is up, run: etcdctl alarm disarm", a.Type)))
 	}
 	if r.DowngradeTo != "" {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  the snapshot was taken during a "+
-			"downgrade to %s; to cancel the downgrade once the cluster is up, run: etcdctl downgrade cancel", r.DowngradeTo)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  the snapshot was taken during a downgrade to %s; "+
+			"to cancel the downgrade once the cluster is up, run: etcdctl downgrade cancel", r.DowngradeTo)))
 	}
 }
 
@@ -185,8 +185,9 @@ func printUnchanged(w io.Writer, o restore.Options) error {
 		wal = "is " + wal
 	}
 
-	console.Printf(w, "\nMember names and peer URLs are unchanged. On this host, etcd can keep its settings if its --data-dir is %s "+
-		"and its --wal-dir %s\n", dir, wal)
+	console.Printf(w,
+		"\nMember names and peer URLs are unchanged. On this host, etcd can keep its settings if its --data-dir is %s and its --wal-dir %s\n",
+		dir, wal)
 	return nil
 }
 

@@ -54,8 +54,8 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 				Destination: &o.kubernetes,
 				Usage:       "also raise the revision, as restore --kubernetes does",
 			},
-			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run against the " +
-				"temporary cluster, to check that it serves every object in the snapshot"},
+			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver,
+				Usage: "kube-apiserver `BINARY` to run against the temporary cluster, to check that it serves every object in the snapshot"},
 			&cli.StringFlag{
 				Name:        "encryption-config",
 				Aliases:     []string{"encryption-provider-config"},
@@ -179,8 +179,8 @@ func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recove
 // keep prints how to connect to the cluster, and waits for the interrupt.
 func keep(ctx context.Context, w io.Writer, cluster *throwaway.Cluster) error {
 	config := cluster.Config()
-	fmt.Fprintf(w, "\nThe temporary cluster is running. Press Ctrl-C to delete it. To query it:\n\n  etcdctl --endpoints=%s \\\n    "+
-		"--cacert=%s --cert=%s --key=%s \\\n    get / --prefix --keys-only --limit=10\n",
+	fmt.Fprintf(w, "\nThe temporary cluster is running. Press Ctrl-C to delete it. To query it:\n\n"+
+		"  etcdctl --endpoints=%s \\\n    --cacert=%s --cert=%s --key=%s \\\n    get / --prefix --keys-only --limit=10\n",
 		strings.Join(config.Endpoints, ","), text.Quote(config.CACert), text.Quote(config.Cert), text.Quote(config.Key))
 	if cluster.APIServer != nil {
 		fmt.Fprintf(w, "\n  kubectl --kubeconfig=%s get all --all-namespaces\n", text.Quote(cluster.APIServer.Kubeconfig))

@@ -69,8 +69,8 @@ func (o *restoreOptions) flags() []cli.Flag {
 			Name:        "target",
 			Destination: &o.target,
 			Action:      cmdline.NotEmpty("target"),
-			Usage: "`FILE` that lists the new members (see member apply), instead of --initial-cluster; add --name if no member uses " +
-				"this host's address",
+			Usage: "`FILE` that lists the new members (see member apply), instead of --initial-cluster; " +
+				"add --name if no member uses this host's address",
 		},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token,
 			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and --bump-revision)"},
@@ -82,8 +82,8 @@ func (o *restoreOptions) flags() []cli.Flag {
 		},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID,
 			Usage: "`TEXT` that distinguishes this restore from other restores of the same snapshot; use the same value on each host"},
-		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "allow a db that has no digest (such as a copy " +
-			"from a data directory), and ignore HashKV mismatches in captured changes"},
+		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck,
+			Usage: "allow a db that has no digest (such as a copy from a data directory), and ignore HashKV mismatches in captured changes"},
 		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision,
 			Usage: "add `N` to the revision, so that clients never see it decrease"},
 		&cli.BoolFlag{Name: "mark-compacted", Destination: &m.MarkCompacted,
@@ -91,8 +91,8 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.BoolFlag{
 			Name:        "kubernetes",
 			Destination: &o.kubernetes,
-			Usage: "restore for Kubernetes: raise the revision, mark older revisions as compacted, and check that no " +
-				"kube-apiserver is running",
+			Usage: "restore for Kubernetes: " +
+				"raise the revision, mark older revisions as compacted, and check that no kube-apiserver is running",
 		},
 		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver,
 			Usage: "with --kubernetes: refuse to restore if a kube-apiserver answers at this `URL`"},
@@ -102,8 +102,9 @@ func (o *restoreOptions) flags() []cli.Flag {
 			Usage: "`USER[:GROUP]` that will own the restored files (default, as root: the owner of --data-dir, or the user of this host's etcd)"},
 		option.RenderFlag(&o.render, "print the configuration of the restored member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
-		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render " +
-			"static-pod (default: the image in this host's old manifest, or an image of the backup's etcd version)"},
+		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"),
+			Usage: "`IMAGE` of etcd for --render static-pod " +
+				"(default: the image in this host's old manifest, or an image of the backup's etcd version)"},
 		option.SpoolFlag(&o.spoolDir),
 		o.format.ResultFlag(),
 	}, o.moment.Flags(), o.without.flags(), o.preview.flags(), o.source.Flags())

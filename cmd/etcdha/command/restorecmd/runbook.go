@@ -95,8 +95,8 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, clust
 		return clusterErr
 	}
 	if len(o.source.Store.VerifyKeys.Value()) > 0 {
-		c.Log.Warn("the newest runbook in the store is not printed, because --verify-key requires a signature "+
-			"and runbooks are not signed: omit --verify-key to print the runbook",
+		c.Log.Warn("the newest runbook in the store is not printed, because --verify-key requires a signature and runbooks are not signed: "+
+			"omit --verify-key to print the runbook",
 			"hint", "if the verify key comes from the configuration, use: --store URL --config "+os.DevNull)
 		return clusterErr
 	}

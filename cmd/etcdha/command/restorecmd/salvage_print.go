@@ -123,8 +123,8 @@ func (s salvaged) printVerdict(w io.Writer) {
 		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
 		fmt.Fprintf(w, "\n%s. Later writes may be missing: %s\n", headline, voters)
 		if s.LaterData {
-			fmt.Fprintln(w, "More writes were found after a gap. To include them, use restore salvage --accept-missing; the result may "+
-				"be inconsistent")
+			fmt.Fprintln(w,
+				"More writes were found after a gap. To include them, use restore salvage --accept-missing; the result may be inconsistent")
 		}
 	case salvage.Partial:
 		if s.OtherKeys.IsExact() {

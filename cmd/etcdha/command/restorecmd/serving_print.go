@@ -32,8 +32,8 @@ func (o *restoreOptions) printServing(w io.Writer, c *cmdline.Call, r *restore.R
 	switch s.situation {
 	case memberDown:
 		fmt.Fprint(w, "Do not start etcd on the restored data: it would crash, or serve other data than the rest.\n"+
-			"To roll the whole cluster back, stop all members, and repeat this command with --set-aside.\n"+
-			"\nTo bring only this member back, with the cluster's newest data:\n")
+			"To roll the whole cluster back, stop all members, and repeat this command with --set-aside.\n\n"+
+			"To bring only this member back, with the cluster's newest data:\n")
 		o.printRejoin(w, c, s)
 		return false
 	case separateCluster:
@@ -44,8 +44,8 @@ func (o *restoreOptions) printServing(w io.Writer, c *cmdline.Call, r *restore.R
 	}
 
 	if s.seen.ClusterID == r.ClusterID && o.hasOtherMembers() {
-		fmt.Fprintln(w, console.Paint(w, console.Yellow, "The restored cluster has the same id. Stop all old members before you start "+
-			"a restored one,\nor they would apply their writes to it, and so undo the restore."))
+		fmt.Fprintln(w, console.Paint(w, console.Yellow, "The restored cluster has the same id. "+
+			"Stop all old members before you start a restored one,\nor they would apply their writes to it, and so undo the restore."))
 	}
 	fmt.Fprint(w, "If the restored data replaces it, every write since the snapshot is lost. Save it before you stop its members:\n")
 	console.PrintIndented(w, "  ", option.AddTypedFlags(c, "etcdha snapshot save FILE"+endpointsFlag(s.seen, nil)))

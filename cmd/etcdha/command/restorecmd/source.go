@@ -126,8 +126,8 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	// Refuse a cluster with several members. All members must be restored from the same snapshot, but each host would build its
 	// own from the data directory, and no two such snapshots are identical.
 	if strings.Contains(o.member.InitialCluster, ",") {
-		return fail.WithHint(fail.Usagef("all members of a new cluster must be restored from the same snapshot. If you ran %s on "+
-			"each host, each run would create a different snapshot", c.Name),
+		return fail.WithHint(fail.Usagef("all members of a new cluster must be restored from the same snapshot. "+
+			"If you ran %s on each host, each run would create a different snapshot", c.Name),
 			"create the snapshot once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore from it",
 			quoteAll(c.Args))
 	}

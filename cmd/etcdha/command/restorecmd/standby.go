@@ -71,8 +71,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case fits:
 		return alone, nil
 	default:
-		return nil, fail.WithHint(fail.Usagef("no store was given, so only the standby db can be restored. That db contains the data "+
-			"as of %s", at),
+		return nil, fail.WithHint(fail.Usagef("no store was given, so only the standby db can be restored. That db contains the data as of %s",
+			at),
 			"to restore another revision, another time or another cluster, pass --store")
 	}
 
@@ -103,8 +103,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case !fits || src.Backup == nil:
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
-		return nil, fail.WithHint(fail.Usagef("\"now\" is ambiguous: in the store it selects lineage (cluster history) %s, but the "+
-			"standby has a different lineage. The selected lineage's newest backup is older than the standby", other),
+		return nil, fail.WithHint(fail.Usagef("\"now\" is ambiguous: in the store it selects lineage (cluster history) %s, "+
+			"but the standby has a different lineage. The selected lineage's newest backup is older than the standby", other),
 			"to restore from the store, add --cluster %s\n%s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
 		c.Log.Warn("using the standby, because it has newer data than the store. The standby is at "+at, "store", src.LastRevision())
@@ -131,8 +131,9 @@ func checkContinues(ctx context.Context, src *source.Source, standby *replay.Sta
 		return nil
 	}
 	if src.Backup.Cluster.Lineage != standby.Lineage {
-		return fmt.Errorf("backup %s and the standby are from different cluster histories (lineages); "+
-			"to restore the backup instead of the standby, pass --store", src.Name)
+		return fmt.Errorf(
+			"backup %s and the standby are from different cluster histories (lineages); to restore the backup instead of the standby, pass --store",
+			src.Name)
 	}
 	if opens, err := src.Catalog.Decrypts(ctx, src.Backup); !opens {
 		return cmp.Or(err, seal.ErrNoIdentity)

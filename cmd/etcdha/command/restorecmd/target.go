@@ -32,8 +32,8 @@ import (
 // the old cluster. A restore creates only voters, so a learner must join later.
 func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 	if c.IsTyped("initial-cluster", "initial-advertise-peer-urls") {
-		return fail.Usagef("--target already sets the names and peer URLs of all members: omit --initial-cluster and " +
-			"--initial-advertise-peer-urls")
+		return fail.Usagef(
+			"--target already sets the names and peer URLs of all members: omit --initial-cluster and --initial-advertise-peer-urls")
 	}
 
 	target, err := option.ReadTarget(o.target, c.Stdin)

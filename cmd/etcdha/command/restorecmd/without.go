@@ -33,8 +33,9 @@ const webhooks = "webhooks"
 
 func (o *withoutOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "omit the object " +
-			"`TYPE/NAME` (or all admission " + webhooks + ") from the restore, and save the omitted objects as files; may be repeated"},
+		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"),
+			Usage: "omit the object `TYPE/NAME` (or all admission " + webhooks + ") from the restore, and save the omitted objects as files; " +
+				"may be repeated"},
 		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace,
 			Usage: "`NAMESPACE` of the objects that --without names"},
 		o.prefix.Flag(),
@@ -153,8 +154,8 @@ func (o *withoutOptions) print(w io.Writer, dataDir string) {
 	for _, id := range o.found {
 		console.Printf(w, "             %s%s\n", id, inNamespace(id))
 	}
-	fmt.Fprintf(w, "             To put them back once the cluster is running:\n             cd %s && find . -type f -exec sh -c "+
-		"'etcdctl put \"${1#.}\" < \"$1\"' - {} \\;\n", text.Quote(dir))
+	fmt.Fprintf(w, "             To put them back once the cluster is running:\n"+
+		"             cd %s && find . -type f -exec sh -c 'etcdctl put \"${1#.}\" < \"$1\"' - {} \\;\n", text.Quote(dir))
 }
 
 func inNamespace(id objects.ID) string {

@@ -61,8 +61,8 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	case 0:
 		return o.retireOthers(ctx, c, copies)
 	case 1:
-		fmt.Fprintf(c.Stdout, "%s is accepted, so it no longer counts as suspicious: \"latest\" can now select "+
-			"this backup and later ones\n", accepted[0])
+		fmt.Fprintf(c.Stdout, "%s is accepted, so it no longer counts as suspicious: \"latest\" can now select this backup and later ones\n",
+			accepted[0])
 	default:
 		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" no longer skips these backups as suspicious\n",
 			accepted[0], english.Plural(n-1, "later backup", ""))
@@ -101,8 +101,8 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 		err = errors.Join(err, storeErr)
 		isChanged = isChanged || len(retired) > 0
 		for _, lineage := range retired {
-			console.Printf(c.Stdout, "lineage %s/%s is marked as no longer in use in store %s; its backups are kept.\n\"latest\" now "+
-				"selects backups of the cluster that backup %s came from\n",
+			console.Printf(c.Stdout, "lineage %s/%s is marked as no longer in use in store %s; its backups are kept.\n"+
+				"\"latest\" now selects backups of the cluster that backup %s came from\n",
 				stored.catalog.Cluster, lineage, stored.catalog.Store.String(), stored.ID)
 		}
 	}

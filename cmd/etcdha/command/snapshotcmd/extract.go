@@ -180,8 +180,9 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 	case r.Removed > 0:
 		return errors.New("all selected objects have types that Kubernetes no longer supports") //nolint:staticcheck // a proper name
 	case r.Deletion > 0:
-		return fail.WithHint(fmt.Errorf("no such object exists at revision %d: the object existed earlier, but was deleted "+
-			"(its deletion began at revision %d)", revision, r.Deletion),
+		return fail.WithHint(fmt.Errorf(
+			"no such object exists at revision %d: the object existed earlier, but was deleted (its deletion began at revision %d)",
+			revision, r.Deletion),
 			"to print the object as it was before its deletion, add --before %d", r.Deletion)
 	}
 	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")

@@ -170,8 +170,8 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 		return nil, nil, o.source.Store.WithNearby(ctx, c, err, source.Store{URL: url, Catalog: catalog})
 	}
 	if h := hidden.Lookup(catalog.Store, b.ID); h != nil {
-		return nil, nil, fail.WithHint(fail.Unsafef("%s does not apply to backup %s, which exists only as an old object version "+
-			"in the store (%s)", c.Name, b.ID, h),
+		return nil, nil, fail.WithHint(fail.Unsafef(
+			"%s does not apply to backup %s, which exists only as an old object version in the store (%s)", c.Name, b.ID, h),
 			"to keep the backup, copy it to another store with etcdha snapshot copy")
 	}
 	return catalog, b, nil

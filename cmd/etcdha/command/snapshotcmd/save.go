@@ -76,8 +76,8 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
 			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto),
 				Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)),
-				Usage: "`WHEN` to compare the snapshot with the live member: on, off or auto; auto compares only when saving to a store, and " +
-					"only if comparing takes under a second"},
+				Usage: "`WHEN` to compare the snapshot with the live member: on, off or auto; " +
+					"auto compares only when saving to a store, and only if comparing takes under a second"},
 			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency,
 				Usage: "save from one member even if the cluster has no leader; \"latest\" never selects an emergency backup"},
 			&cli.StringFlag{
@@ -85,8 +85,7 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 				Destination: &o.from,
 				Value:       string(snapshot.FromAuto),
 				Action:      cmdline.OneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)),
-				Usage: "`SOURCE` of the db: host (copy the local member's file), stream (download from a member), or auto " +
-					"(host if possible)",
+				Usage:       "`SOURCE` of the db: host (copy the local member's file), stream (download from a member), or auto (host if possible)",
 			},
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir,
 				Usage: "data `DIRECTORY` of the member on this host (default: the directory that the running etcd uses)"},
@@ -241,8 +240,8 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 	}
 
 	if s.Emergency {
-		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has only one member's data, and may lack writes that "+
-			"other members had. \"latest\" never selects an emergency backup"))
+		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: "+
+			"the snapshot has only one member's data, and may lack writes that other members had. \"latest\" never selects an emergency backup"))
 	}
 	fmt.Fprintf(w, "Server version %s\n", s.Member.Status.Version)
 	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %s\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, text.Count(saved.Report.TotalKeys, "key"))
