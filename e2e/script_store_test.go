@@ -42,7 +42,8 @@ func s3PutCommand(t *testing.T, server func() *s3test.Server) func(*testscript.T
 func s3Command(t *testing.T, server func() *s3test.Server) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		lock := len(args) == 2 && args[1] == "lock"
-		if neg || len(args) == 0 || len(args) == 2 && !lock || len(args) > 2 {
+		isValid := len(args) == 1 || lock
+		if neg || !isValid {
 			ts.Fatalf("usage: s3 BUCKET [lock]")
 		}
 		need.Built(testOf(ts), "versitygw")

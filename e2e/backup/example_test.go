@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The program in e2e/outside, which cannot import internal, observes the members, takes a backup, lists it, restores it, and knows
@@ -36,10 +36,8 @@ func TestProgramOfAnotherModule_long(t *testing.T) {
 	}
 
 	_, stderr, code := e2etest.Run(t, e2etest.Tool("example"), endpoints[0], store, data)
-	if code != 1 || !strings.Contains(stderr, "refused: data directory "+data+" already contains a member's data") ||
-		!strings.Contains(stderr, "\nhint: ") {
-		t.Errorf("a second restore into the directory: exit %d\n%s", code, stderr)
-	}
+	e2etest.ExpectExit(t, code, 1, stderr)
+	expect.Contains(t, stderr, "refused: data directory "+data+" already contains a member's data", "\nhint: ")
 
 	address := "http://" + e2etest.FreeAddress(t)
 	e2etest.StartEtcd(t, t.TempDir(), []string{

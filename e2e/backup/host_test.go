@@ -13,6 +13,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -157,8 +158,11 @@ func changeInBackground(t *testing.T, c *e2etest.Cluster) (stop func()) {
 func sameHistory(t *testing.T, earlier, later string) {
 	t.Helper()
 	a, b := contentOf(t, earlier), contentOf(t, later)
-	if len(a) != len(b) || len(a["key"]) == 0 || len(a["auth"]) == 0 || len(a["authUsers"]) == 0 || len(a["members"]) == 0 {
-		t.Errorf("%d buckets, later %d", len(a), len(b))
+	expect.Equal(t, "buckets of the later snapshot", len(b), len(a))
+	for _, name := range []string{"key", "auth", "authUsers", "members"} {
+		if len(a[name]) == 0 {
+			t.Errorf("bucket %s of the earlier snapshot is empty", name)
+		}
 	}
 	last := ""
 	for key := range a["key"] {
@@ -178,7 +182,10 @@ func sameHistory(t *testing.T, earlier, later string) {
 			}
 		}
 		for key := range a[name] {
-			if _, ok := b[name][key]; !ok && (name != "key" || key > compacted) {
+			if name == "key" && key <= compacted {
+				continue
+			}
+			if _, ok := b[name][key]; !ok {
 				t.Errorf("bucket %s: %x is not in the later snapshot", name, key)
 			}
 		}

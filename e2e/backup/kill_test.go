@@ -91,7 +91,9 @@ func (k *killer) killed(args []string) bool {
 		k.whole = min(k.whole, time.Since(start)) // the first run may have been beside others
 		return false
 	}
-	if code := cmd.ProcessState.ExitCode(); code != -1 && (k.signal == os.Kill || code != 130) {
+	code := cmd.ProcessState.ExitCode()
+	killed, interrupted := code == -1, k.signal != os.Kill && code == 130
+	if !killed && !interrupted {
 		k.t.Fatalf("%v failed by itself: %v\n%s", args, err, out.String())
 	}
 	k.kills++

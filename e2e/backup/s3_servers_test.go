@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -37,9 +38,9 @@ func TestLoginPageInsteadOfS3(t *testing.T) {
 		{"storage", "check", bucket},
 	} {
 		_, stderr, code := e2etest.Etcdha(t, args...)
-		if code != 12 || !strings.Contains(stderr, "it is a web page") || !strings.Contains(stderr, "hint: ") {
-			t.Errorf("%s: exit %d\n%s", strings.Join(args, " "), code, stderr)
-		}
+		t.Log("etcdha", strings.Join(args, " "))
+		e2etest.ExpectExit(t, code, 12, stderr)
+		expect.Contains(t, stderr, "it is a web page", "hint: ")
 	}
 	if backups := wholeOnly(t, dir, nil); len(backups) != 1 {
 		t.Errorf("the other store has %v", backups)
@@ -87,9 +88,9 @@ func TestAnotherAnswerIsNoEmptyStore(t *testing.T) {
 		server := httptest.NewServer(handler)
 		defer server.Close()
 		stdout, stderr, code := e2etest.Etcdha(t, "snapshot", "list", "--store=s3://backups/etcd?path-style=true&endpoint="+server.URL)
-		if code != 12 || stdout != "" || !strings.Contains(stderr, want) {
-			t.Errorf("want %q, exit %d\n%s%s", want, code, stdout, stderr)
-		}
+		e2etest.ExpectExit(t, code, 12, stderr)
+		expect.Equal(t, "stdout", stdout, "")
+		expect.Contains(t, stderr, want)
 	}
 }
 

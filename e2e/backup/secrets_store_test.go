@@ -168,8 +168,13 @@ func TestCredentialsAreNotShown_long(t *testing.T) {
 			if err == nil {
 				t.Errorf("%s: %v succeeds", trouble.name, command)
 			}
-			if text := string(out); strings.Contains(text, server.SecretKey) || strings.Contains(text, azblobtest.Key) || strings.Contains(text, wrong) || !strings.Contains(text, "etcdha: ") {
-				t.Errorf("%s: %v prints:\n%s", trouble.name, command, text)
+			for _, secret := range []string{server.SecretKey, azblobtest.Key, wrong} {
+				if strings.Contains(string(out), secret) {
+					t.Errorf("%s: %v prints the secret %q:\n%s", trouble.name, command, secret, out)
+				}
+			}
+			if !strings.Contains(string(out), "etcdha: ") {
+				t.Errorf("%s: %v prints no error message:\n%s", trouble.name, command, out)
 			}
 		}
 	}

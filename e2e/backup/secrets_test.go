@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -75,8 +76,6 @@ func TestPasswordFile(t *testing.T) {
 	snapshot := filepath.Join(dir, "s.db")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+good)...)
 	_, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+bad)...)
-	if code != 1 || !strings.Contains(stderr, "wrong user name or password") || !strings.Contains(stderr,
-		"hint: check the user name and password") {
-		t.Errorf("exit %d:\n%s", code, stderr)
-	}
+	e2etest.ExpectExit(t, code, 1, stderr)
+	expect.Contains(t, stderr, "wrong user name or password", "hint: check the user name and password")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/file"
 )
@@ -142,9 +143,11 @@ func (s initializedStore) readJobRecords(t *testing.T) {
 			if err := catalog.ReadJobRecord(t.Context(), name, &r); err != nil {
 				t.Fatal(err)
 			}
-			if !r.Passed || string(r.Job) != job || !r.Slot.Equal(name.Slot) {
-				t.Errorf("the record of %v is %+v", name, r)
+			if !r.Passed {
+				t.Errorf("the record of %v has not passed: %+v", name, r)
 			}
+			expect.Equal(t, fmt.Sprint("job of the record ", name), string(r.Job), job)
+			expect.Equal(t, fmt.Sprint("slot of the record ", name), r.Slot, name.Slot)
 		}
 	}
 }

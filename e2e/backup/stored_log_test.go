@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -62,8 +63,11 @@ func openCapturedBefore(t *testing.T, store, keys []string) {
 	source := slices.Concat(store, keys)
 	var backups []storedBackup
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, e2etest.With([]string{"snapshot", "list", "-w=json"}, store...)...), &backups)
-	if len(backups) != 2 || backups[0].Revision != 3 || backups[1].Revision != 56 {
-		t.Fatalf("listed are %+v", backups)
+	if len(backups) != 2 {
+		t.Fatalf("got the backups %+v, want 2", backups)
+	}
+	if backups[0].Revision != 3 || backups[1].Revision != 56 {
+		t.Fatalf("got the backups %+v, want the revisions 3 and 56", backups)
 	}
 	expectHistory(t, store, 1)
 	verified := e2etest.MustEtcdha(t, e2etest.With([]string{"snapshot", "verify", "now", "--endpoints=127.0.0.1:1"}, source...)...)
@@ -90,9 +94,12 @@ func expectHistory(t *testing.T, store []string, first int64) {
 	t.Helper()
 	var periods []snapshot.Period
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, e2etest.With([]string{"snapshot", "list", "--history", "-w=json"}, store...)...), &periods)
-	if len(periods) != 1 || periods[0].First != first || periods[0].Last != 95 {
-		t.Errorf("the history is %+v, expected revisions %d to 95", periods, first)
+	if len(periods) != 1 {
+		t.Errorf("got the history %+v, want one period", periods)
+		return
 	}
+	expect.Equal(t, "first revision", periods[0].First, first)
+	expect.Equal(t, "last revision", periods[0].Last, 95)
 }
 
 func restoredHash(t *testing.T, moment string, source []string) (hash hashKV) {
@@ -131,7 +138,6 @@ func serveWholeLog(t *testing.T, firstBackup string, source []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(lease.Keys) != 1 || string(lease.Keys[0]) != "leased/kept" || lease.GrantedTTL != 3600 {
-		t.Errorf("the lease has %d seconds and the keys %q", lease.GrantedTTL, lease.Keys)
-	}
+	expect.Equal(t, "keys of the lease", lease.Keys, [][]byte{[]byte("leased/kept")})
+	expect.Equal(t, "TTL of the lease", lease.GrantedTTL, 3600)
 }

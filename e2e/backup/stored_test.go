@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -55,8 +56,15 @@ func openStoredBefore(t *testing.T, store string) {
 		return backups
 	}
 	backups := list("default")
-	if len(backups) != 6 || !backups[0].Held || backups[0].Verification == nil || backups[0].Rehearsal == nil || backups[1].Held || backups[5].Kind != "emergency" {
-		t.Fatalf("listed are %+v", backups)
+	switch {
+	case len(backups) != 6:
+		t.Fatalf("got the backups %+v, want 6", backups)
+	case !backups[0].Held || backups[1].Held:
+		t.Fatalf("got the backups %+v, want a hold on the first and none on the second", backups)
+	case backups[0].Verification == nil || backups[0].Rehearsal == nil:
+		t.Fatalf("got the first backup %+v, want it verified and rehearsed", backups[0])
+	case backups[5].Kind != "emergency":
+		t.Fatalf("got the last backup %+v, want an emergency backup", backups[5])
 	}
 	for i, b := range backups {
 		keys := []string{"--identity=" + storedBefore + "/identity.txt"}
@@ -82,9 +90,13 @@ func openStoredBefore(t *testing.T, store string) {
 		t.Errorf("a prune leaves %v, expected %v: the held one, the newest one, and the emergency backup", left, want)
 	}
 	daemon := list("production")
-	if len(daemon) != 3 || daemon[0].Verification == nil || daemon[0].Rehearsal == nil || !daemon[0].Rehearsal.Passed {
-		t.Errorf("the backups of the daemon are %+v", daemon)
+	if len(daemon) != 3 {
+		t.Fatalf("the daemon has the backups %+v, want 3", daemon)
 	}
+	if daemon[0].Verification == nil {
+		t.Error("the first backup of the daemon has no verification")
+	}
+	expect.Equal(t, "rehearsal of the daemon's first backup", daemon[0].Rehearsal, &struct{ Passed bool }{true})
 }
 
 // A daemon goes on where the one of the released version has ended.

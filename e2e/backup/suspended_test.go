@@ -128,7 +128,11 @@ func (s *suspended) readsDB(t *testing.T) bool {
 	wait.Until(t, "the save has stopped", func(context.Context) error {
 		threads, _ := procfs.AllThreads(pid) // there are none after its end
 		for _, thread := range threads {
-			if stat, err := thread.Stat(); err == nil && stat.State != "T" && stat.State != "Z" {
+			stat, err := thread.Stat()
+			if err != nil {
+				continue
+			}
+			if stat.State != "T" && stat.State != "Z" {
 				return fmt.Errorf("thread %d is in state %s", thread.PID, stat.State)
 			}
 		}

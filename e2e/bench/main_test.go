@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestOnlyRealNodesNeedRoot(t *testing.T) {
@@ -11,9 +13,9 @@ func TestOnlyRealNodesNeedRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.canRunLab = false
-	if o.wants(outagePart) || o.wants(membersPart) || !o.wants(backupPart) {
-		t.Error("a whole run without root must skip the parts with real nodes, and only those")
-	}
+	expect.Equal(t, "the outage part runs without root", o.wants(outagePart), false)
+	expect.Equal(t, "the members part runs without root", o.wants(membersPart), false)
+	expect.Equal(t, "the backup part runs without root", o.wants(backupPart), true)
 	o.only = outagePart.name
 	if err := o.check(nil); !errors.Is(err, errNoLab) {
 		t.Errorf("the outage alone: %v", err)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -13,8 +14,9 @@ func TestPipelineRuns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "out")
 	p := pipeline{{"echo", "stream"}, {"cat"}, {"tr", "a-z", "A-Z"}, {"dd", "status=none", "of=" + file}}
 	u, err := measure(t.Context(), p, environment(t.TempDir()))
-	if err != nil || u.wall <= 0 || u.cpu <= 0 {
-		t.Errorf("usage %+v, %v", u, err)
+	expect.NoError(t, err)
+	if u.wall <= 0 || u.cpu <= 0 {
+		t.Errorf("got the usage %+v, want a positive wall time and CPU time", u)
 	}
 	if written, err := os.ReadFile(file); string(written) != "STREAM\n" {
 		t.Errorf("it wrote %q, %v", written, err)

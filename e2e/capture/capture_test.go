@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -47,9 +48,9 @@ func TestAllDisksBurn(t *testing.T) {
 		t.Errorf("HashKV is %08x, was %08x", got.Hash, want.Hash)
 	}
 	lease, err := client.TimeToLive(t.Context(), long, clientv3.WithAttachedKeys())
-	if err != nil || lease.GrantedTTL != 3600 || fmt.Sprintf("%s", lease.Keys) != "[/shop/session]" {
-		t.Errorf("the lease is %+v, %v", lease, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "TTL of the lease", lease.GrantedTTL, 3600)
+	expect.Equal(t, "keys of the lease", fmt.Sprintf("%s", lease.Keys), "[/shop/session]")
 
 	if got := c.Get("--at", then.Format(time.RFC3339Nano)); got.Revision != before || got.Value(t, "/shop/price") != "12" {
 		t.Errorf("--at gives revision %d, want %d", got.Revision, before)
@@ -86,11 +87,16 @@ func TestExpiredLeaseIsReplayed_long(t *testing.T) {
 	wait.Until(t, "the lease has expired", isEmpty(t, c.Client))
 	c.Put("/after", "it")
 	c.Stop()
-	if now := c.Get("now"); now.Value(t, "/lock") != "" || now.Value(t, "/after") != "it" || len(now.Leases) > 0 {
-		t.Errorf("now has leases %v and records %q", now.Leases, now.Records)
-	}
-	if then := c.At(held); then.Value(t, "/lock") != "held" || len(then.Leases) != 1 || then.Leases[0].TTL != 20 {
-		t.Errorf("revision %d has leases %v and records %q", held, then.Leases, then.Records)
+
+	now := c.Get("now")
+	expect.Equal(t, "/lock now", now.Value(t, "/lock"), "")
+	expect.Equal(t, "/after now", now.Value(t, "/after"), "it")
+	expect.Equal(t, "leases now", now.Leases, nil)
+
+	then := c.At(held)
+	expect.Equal(t, "/lock before the expiry", then.Value(t, "/lock"), "held")
+	if len(then.Leases) != 1 || then.Leases[0].TTL != 20 {
+		t.Errorf("revision %d has the leases %v, want one with a TTL of 20", held, then.Leases)
 	}
 	client, _ := e2etest.RestoreAndServe(t, filepath.Join(t.TempDir(), "data"), c.ReadArgs("restore", "--rev", fmt.Sprint(held))...)
 	wait.Until(t, "the lease expires again", isEmpty(t, client))
@@ -145,9 +151,12 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 	e2etest.MustRun(t, "rm", data[0]) // a restore from the standby does not read it
 	standby, stderr, _ := e2etest.Etcdha(t, c.ReadArgs(e2etest.With(members, "restore", "now", "--data-dir", second)...)...)
 	token := regexp.MustCompile(`token +\S+`)
-	if a, b := token.FindString(plain), token.FindString(standby); a == "" || a != b || strings.Contains(stderr, "damaged") {
-		t.Errorf("%s without a standby, %s with it\n%s", a, b, stderr)
+	wantToken := token.FindString(plain)
+	if wantToken == "" {
+		t.Errorf("the restore without a standby prints no token:\n%s", plain)
 	}
+	expect.Equal(t, "token of the restore from the standby", token.FindString(standby), wantToken)
+	expect.Omits(t, stderr, "damaged")
 	e2etest.ExpectAll(t, standby, fmt.Sprintf("etcdha restore %s --store %s --rev %d ", newest, c.Store, last))
 	again.UntilEnded()
 	e2etest.ExpectAll(t, again.Log(), "A member was restored")
@@ -199,9 +208,11 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	if got := c.At(first).Value(t, "/a"); got != "the first" {
 		t.Errorf("revision %d has %q", first, got)
 	}
-	if p := c.Periods(); len(p) != 1 || c.Process.Says("cannot merge") || follower.Says("damaged") {
-		t.Errorf("periods: %+v", p)
+	if p := c.Periods(); len(p) != 1 {
+		t.Errorf("got the periods %+v, want one", p)
 	}
+	expect.Omits(t, c.Process.Log(), "cannot merge")
+	expect.Omits(t, follower.Log(), "damaged")
 }
 
 // standbyHas waits until a follower has a revision.

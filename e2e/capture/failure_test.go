@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -161,9 +162,13 @@ func TestAGapIsAHole(t *testing.T) {
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "files", "latest")...), kept)
 	e2etest.ExpectAll(t, c.Process.Log(), fmt.Sprintf("the cluster compacted revisions %d to %d before they were captured", lost,
 		compacted))
-	if p := c.Periods(); len(p) != 2 || p[0].Last != before || p[1].First != compacted || p[1].Last != last {
-		t.Errorf("periods: %+v", p)
+	p := c.Periods()
+	if len(p) != 2 {
+		t.Fatalf("got the periods %+v, want 2", p)
 	}
+	expect.Equal(t, "last revision before the gap", p[0].Last, before)
+	expect.Equal(t, "first revision after the gap", p[1].First, compacted)
+	expect.Equal(t, "last revision", p[1].Last, last)
 	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(lost)}, "the change log does not cover that moment")
 	if got := c.At(before).Value(t, "/a"); got != "captured" {
 		t.Errorf("before the hole: %q", got)

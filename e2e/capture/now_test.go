@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -151,9 +152,12 @@ func TestLargeChanges_long(t *testing.T) {
 		return c.Client.Delete(ctx, "/registry/", clientv3.WithPrefix())
 	})
 	c.UntilCaughtUp()
-	if p := c.Periods(); len(p) != 1 || p[0].Backups != 2 || p[0].Last != deleted.Header.Revision {
-		t.Errorf("periods: %+v", p)
+	p := c.Periods()
+	if len(p) != 1 {
+		t.Fatalf("got the periods %+v, want one", p)
 	}
+	expect.Equal(t, "backups of the period", p[0].Backups, 2)
+	expect.Equal(t, "last revision", p[0].Last, deleted.Header.Revision)
 }
 
 // snapshot log has the times of the capture, and needs neither leases nor the data of a backup.
@@ -174,8 +178,12 @@ func TestChangesHaveTheTimesOfTheLog(t *testing.T) {
 		To           time.Time
 	}
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "log", "--since", before.Format(time.RFC3339Nano), "-w=json")...), &changes)
-	if len(changes) != 1 || changes[0].Change != "deleted" || changes[0].To.Before(before) || changes[0].To.After(after) {
-		t.Errorf("between %s and %s: %+v", before, after, changes)
+	if len(changes) != 1 {
+		t.Fatalf("got the changes %+v, want one", changes)
+	}
+	expect.Equal(t, "change", changes[0].Change, "deleted")
+	if at := changes[0].To; at.Before(before) || at.After(after) {
+		t.Errorf("the change is dated %s, want a time between %s and %s", at, before, after)
 	}
 }
 
@@ -268,8 +276,9 @@ func TestRequestsOfACapture_long(t *testing.T) {
 	proxy.Plan()
 	e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list")...)
 	for _, r := range proxy.Requests() {
-		if strings.Contains(r, "list-type") && !strings.Contains(r, "delimiter") && !strings.Contains(r, "snapshots") {
-			t.Errorf("snapshot list sends %s", r)
+		isRecursiveList := strings.Contains(r, "list-type") && !strings.Contains(r, "delimiter")
+		if isRecursiveList && !strings.Contains(r, "snapshots") {
+			t.Errorf("snapshot list sends %s, want a recursive listing only of the snapshots", r)
 		}
 	}
 }

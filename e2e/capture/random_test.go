@@ -81,8 +81,11 @@ func (c *changer) checkMoving(want *e2etest.DBState) {
 	}
 	is, err := got.DB.HashKV(c.T.Context(), revision, compacted)
 	should, wantErr := want.DB.HashKV(c.T.Context(), revision, compacted)
-	if is != should || err != nil || wantErr != nil {
-		c.T.Errorf("HashKV at revision %d is %08x (%v), want %08x (%v)", revision, is, err, should, wantErr)
+	if err := errors.Join(err, wantErr); err != nil {
+		c.T.Errorf("HashKV at revision %d: %v", revision, err)
+	}
+	if is != should {
+		c.T.Errorf("HashKV at revision %d is %08x, want %08x", revision, is, should)
 	}
 	has := make(map[int64]bool)
 	for _, l := range got.Leases {

@@ -78,8 +78,11 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 		wait.Until(t, cost.Part+" works again", works[cost.Part])
 		took, longest := time.Since(cut), time.Duration(cost.Seconds)*time.Second
 		t.Logf("%s works after %v of at most %v", cost.Part, took.Round(time.Millisecond), longest)
-		if cost.Effect != audit.Stays && cost.Effect != audit.Pauses || took > longest+slack {
-			t.Errorf("%s works again after %v, and the audit has predicted: %+v", cost.Part, took, cost)
+		if cost.Effect != audit.Stays && cost.Effect != audit.Pauses {
+			t.Errorf("%s works again, and the audit has predicted: %+v", cost.Part, cost)
+		}
+		if took > longest+slack {
+			t.Errorf("%s works again after %v, want at most %v: %+v", cost.Part, took, longest+slack, cost)
 		}
 	}
 	r := alone.waitDone() // exit code 124 if it was late

@@ -54,7 +54,10 @@ type judge struct {
 func (j *judge) oneActs() {
 	for i, t := range j.terms {
 		for _, before := range j.terms[:i] {
-			if until := before.actedUntil(); before.by != t.by && (until.IsZero() || until.After(t.from)) {
+			if before.by == t.by {
+				continue
+			}
+			if until := before.actedUntil(); until.IsZero() || until.After(t.from) {
 				j.Errorf("%s is active from %v on, and %s until %v", t.by.h.name, t.from, before.by.h.name, until)
 			}
 		}
@@ -90,7 +93,10 @@ func (j *judge) runsBeginInTerms() {
 func (j *judge) runsDoNotOverlap() {
 	for i, a := range j.records {
 		for _, b := range j.records[:i] {
-			if a.Instance != b.Instance && j.acted(a).from.Before(j.acted(b).to) && j.acted(b).from.Before(j.acted(a).to) {
+			if a.Instance == b.Instance {
+				continue
+			}
+			if j.acted(a).from.Before(j.acted(b).to) && j.acted(b).from.Before(j.acted(a).to) {
 				j.Errorf("two instances acted at the same time: %+v and %+v", a, b)
 			}
 		}
@@ -185,7 +191,11 @@ func (j *judge) noneDoubled() {
 		slot := j.backups[i].Started.Truncate(slotPeriod)
 		for _, run := range j.snapshots {
 			// The log of the store has whole seconds.
-			if run.Slot.Equal(slot) && run.Passed && !strings.HasPrefix(run.Summary, id) && r.at.Add(time.Second).Before(run.Started) {
+			startedLater := r.at.Add(time.Second).Before(run.Started)
+			if !run.Slot.Equal(slot) || !startedLater {
+				continue
+			}
+			if run.Passed && !strings.HasPrefix(run.Summary, id) {
 				j.Errorf("the slot %v had the backup %s since %v, and was run again: %+v", slot, id, r.at, run)
 			}
 		}

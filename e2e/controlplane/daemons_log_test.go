@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -163,9 +164,11 @@ func (l *life) logged(msg string, since time.Time) bool {
 
 func TestParseEvent(t *testing.T) {
 	e, ok := parseEvent(`time=2026-11-20T23:52:11.345Z level=INFO msg="a job was done" job=snapshot summary="a \"b\"=c, d" missed=2`)
-	if !ok || e.msg != "a job was done" || e.attrs["summary"] != `a "b"=c, d` || e.attrs["missed"] != "2" || e.at.Second() != 11 {
-		t.Errorf("%v %+v", ok, e)
-	}
+	expect.Equal(t, "parsed", ok, true)
+	expect.Equal(t, "message", e.msg, "a job was done")
+	expect.Equal(t, "summary", e.attrs["summary"], `a "b"=c, d`)
+	expect.Equal(t, "missed", e.attrs["missed"], "2")
+	expect.Equal(t, "second", e.at.Second(), 11)
 	if _, ok := parseEvent("panic: no log"); ok {
 		t.Error("parsed a line that is not from a log")
 	}

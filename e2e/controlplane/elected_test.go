@@ -44,8 +44,14 @@ func (s *site) holder(component string) (string, error) {
 		return "", err
 	}
 	var lease coordinationv1.Lease
-	if code != http.StatusOK || json.Unmarshal([]byte(body), &lease) != nil || lease.Spec.HolderIdentity == nil {
+	if code != http.StatusOK {
 		return "", fmt.Errorf("status %d: %s", code, body)
+	}
+	if err := json.Unmarshal([]byte(body), &lease); err != nil {
+		return "", fmt.Errorf("%w: %s", err, body)
+	}
+	if lease.Spec.HolderIdentity == nil {
+		return "", fmt.Errorf("the lease has no holder: %s", body)
 	}
 	return *lease.Spec.HolderIdentity, nil
 }

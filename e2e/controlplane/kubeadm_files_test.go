@@ -5,7 +5,6 @@ package controlplane
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -109,9 +108,10 @@ func (k kubeadmRelease) configuration(t *testing.T, h *host) {
 		}
 		config := k.config(h, etcd)
 		h.write(name, config)
-		if got := h.show("--file=" + name); got.Form != "kubeadm-config" || got.Flag != "etcd.external.endpoints" || !slices.Equal(got.Servers, twoServers) {
-			t.Errorf("%s: show says %+v", style, got)
-		}
+		got := h.show("--file=" + name)
+		expect.Equal(t, style+": form", got.Form, "kubeadm-config")
+		expect.Equal(t, style+": flag", got.Flag, "etcd.external.endpoints")
+		expect.Equal(t, style+": servers", got.Servers, twoServers)
 		h.rewireOffline(name, fourServers)
 		if got, want := k.writes(h, h.read(name)), k.writes(h, k.config(h, externalEtcd(fourServers))); got != want {
 			t.Errorf("%s: with\n%s\nkubeadm writes:\n%s\nexpected:\n%s", style, h.read(name), got, want)

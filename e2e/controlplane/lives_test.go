@@ -47,7 +47,8 @@ func (s *site) oneEach(t *testing.T) {
 		var last time.Time
 		files := make(map[string]bool)
 		for i, r := range h.apiservers() {
-			if i > 0 && (last.IsZero() || r.Started.Before(last)) {
+			overlaps := last.IsZero() || r.Started.Before(last)
+			if i > 0 && overlaps {
 				t.Errorf("%s: process %d of %s started before the one before it had ended", h.name, r.PID, r.File)
 			}
 			last = r.Ended

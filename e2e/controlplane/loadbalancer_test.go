@@ -82,9 +82,11 @@ func TestLoadBalancer(t *testing.T) {
 		})
 	}
 	r := lb.run(tool("etcdha"), "loadbalancer", "check", lb.address+":7443")
-	if r.code != 10 || !strings.Contains(r.stdout, "not ready: etcd") || !strings.Contains(r.stderr, "--render haproxy") {
-		t.Errorf("expected exit 10, the reason and a hint: %v", r)
+	if r.code != 10 {
+		t.Errorf("exit code %d, want 10: %v", r.code, r)
 	}
+	expect.Contains(t, r.stdout, "not ready: etcd")
+	expect.Contains(t, r.stderr, "--render haproxy")
 }
 
 // auditBehind runs the audit on the host, through the load balancer at one of its ports.

@@ -277,8 +277,11 @@ func TestRehearsalServesEveryObject(t *testing.T) {
 		}
 		kept, err := filepath.Glob(filepath.Join(spool, "*"))
 		expect.NoError(t, err)
-		if len(kept) != 2 || !strings.HasSuffix(kept[0], "-kube-apiserver.log") || !strings.HasSuffix(kept[1], "-m1.log") {
-			t.Errorf("after that, there is %q", kept)
+		if len(kept) != 2 {
+			t.Fatalf("the spool directory has %q, want two logs", kept)
+		}
+		if !strings.HasSuffix(kept[0], "-kube-apiserver.log") || !strings.HasSuffix(kept[1], "-m1.log") {
+			t.Errorf("the spool directory has %q, want the logs of kube-apiserver and m1", kept)
 		}
 	})
 	t.Run("problems of the host", func(t *testing.T) { k.rehearsedWrongly(t, good, keys) })
@@ -301,9 +304,11 @@ func (k *original) rehearsedWrongly(t *testing.T, store, keys string) {
 	} {
 		before := len(reports(t, store))
 		r, stderr, code := rehearse(t, store, t.TempDir(), test.args...)
-		if code != test.code || !strings.Contains(stderr, test.want) || !strings.Contains(stderr, test.hint) || len(reports(t, store)) != before {
-			t.Errorf("%s: exit %d, %+v\n%s", name, code, r, stderr)
+		if code != test.code {
+			t.Errorf("%s: exit code %d, want %d: %+v\n%s", name, code, test.code, r, stderr)
 		}
+		expect.Contains(t, stderr, test.want, test.hint)
+		expect.Equal(t, name+": reports in the store", len(reports(t, store)), before)
 	}
 }
 

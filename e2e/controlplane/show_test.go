@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // shown is the output of apiserver show -w json.
@@ -42,9 +44,9 @@ func (s *site) areStacked(t *testing.T) {
 	t.Helper()
 	for _, h := range s.cps {
 		got := h.show()
-		if got.Topology != "stacked" || !slices.Equal(got.Servers, []string{stackedServer}) || !slices.Equal(h.running(), got.Servers) {
-			t.Errorf("%s: %+v, and the process has %v", h.name, got, h.running())
-		}
+		expect.Equal(t, h.name+": topology", got.Topology, "stacked")
+		expect.Equal(t, h.name+": servers", got.Servers, []string{stackedServer})
+		expect.Equal(t, h.name+": servers of the running process", h.running(), got.Servers)
 	}
 	s.oneEach(t)
 	s.neverBothRestarting(t)

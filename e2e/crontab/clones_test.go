@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var cloneStories = flag.Uint64("clone-stories", 1, "how many seeds to play for each kind of db, from -crontab-seed on")
@@ -129,8 +130,9 @@ func TestNewAddressesCostAFewBackups_long(t *testing.T) {
 		t.Errorf("prune does not say why it keeps three backups:\n%s", plan)
 	}
 	out, err := s.restoreLatest()
-	if err != nil || !s.hasRestored(newest) || strings.Count(out, "addresses changed") != 1 {
-		t.Errorf("latest should be the newest, with one warning: %v\n%s", err, out)
+	s.expectRestored(newest, out, err)
+	if n := strings.Count(out, "addresses changed"); n != 1 {
+		t.Errorf("got %d warnings about changed addresses, want 1:\n%s", n, out)
 	}
 	e2etest.ExpectAll(t, out, before[0].id, before[1].id, before[2].id)
 	s.must("etcdha snapshot delete %s --store %s", before[1].id, s.store)
@@ -186,9 +188,9 @@ func TestOnlyASilentOriginalIsAwaited_long(t *testing.T) {
 					s.runCrontab(survivor)
 				}
 			}
-			if out, err := s.restoreLatest(); err != nil || !s.hasRestored(survivor.last) || !strings.Contains(out, silent.last.id) {
-				t.Errorf("latest should be the survivor's, and name the other: %v\n%s", err, out)
-			}
+			out, err := s.restoreLatest()
+			s.expectRestored(survivor.last, out, err)
+			expect.Contains(t, out, silent.last.id)
 		})
 	}
 }
@@ -214,7 +216,7 @@ func TestACopyWithItsOwnNameIsNoSuccessor_long(t *testing.T) {
 		s.now = s.now.Add(day)
 		s.save(staging, "--cluster=staging")
 	}
-	if out, err := s.restoreLatest(); err != nil || !s.hasRestored(production) || strings.Contains(out, "staging") {
-		t.Errorf("a copy that saved beside production: %v\n%s", err, out)
-	}
+	out, err = s.restoreLatest()
+	s.expectRestored(production, out, err)
+	expect.Omits(t, out, "staging")
 }

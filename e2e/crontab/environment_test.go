@@ -2,11 +2,11 @@ package crontab
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -27,9 +27,8 @@ func TestAClockFallsBack(t *testing.T) {
 	s.now = right.Add(3 * day)
 	e2etest.ExpectAll(t, s.must(pruneLine, s.store), "highest revision")
 	out, err := s.restoreLatest()
-	if err != nil || !s.hasRestored(old) || !strings.Contains(out, newest.id) {
-		t.Errorf("latest should name the backup with the higher revision: %v\n%s", err, out)
-	}
+	s.expectRestored(old, out, err)
+	expect.Contains(t, out, newest.id) // the backup with the higher revision
 	s.must("etcdha restore %s --store %s --data-dir %s/restored", newest.id, s.store, s.dir)
 	if !s.hasRestored(newest) {
 		t.Error("the newest data are gone")

@@ -165,6 +165,16 @@ func (s *site) has(b backup) bool { return len(s.find("snapshots/"+b.id+"/manife
 // hasRestored reports whether the last restore has given a backup, and removes its result.
 func (s *site) hasRestored(b backup) bool { return s.restoredKeys()[b.key] }
 
+// expectRestored checks that a restore, which returned out and err, has given the backup want.
+func (s *site) expectRestored(want backup, out string, err error) {
+	s.Helper()
+	if err != nil {
+		s.Errorf("the restore has failed: %v\n%s", err, out)
+	} else if !s.hasRestored(want) {
+		s.Errorf("the restore has not given the backup %s:\n%s", want.id, out)
+	}
+}
+
 // restoredKeys returns the keys of the last restore, and removes its result.
 func (s *site) restoredKeys() map[string]bool {
 	keys := e2etest.KeysIn(s.T, s.dir+"/restored/member/snap/db")

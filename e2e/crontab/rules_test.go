@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -87,9 +88,9 @@ func TestLineagesCompeteOnlyWhileBothAreWritten(t *testing.T) {
 	s.expectLineGives(s.refusal(), "etcdha restore "+original.id, original)
 	s.now = s.now.Add(month)
 	newest := s.night(clone)
-	if out, err := s.restoreLatest(); err != nil || !s.hasRestored(newest) || !strings.Contains(out, original.id) {
-		t.Errorf("latest should be the clone's, and name the original: %v\n%s", err, out)
-	}
+	out, err := s.restoreLatest()
+	s.expectRestored(newest, out, err)
+	expect.Contains(t, out, original.id)
 }
 
 // The content of a clone differs from the newest backup, and it prunes before its first save.
@@ -240,8 +241,13 @@ func TestACronJobTellsOfASuspiciousBackup(t *testing.T) {
 	s.deleteJobs()
 	_, log, code := e2etest.Etcdha(t, "daemon", "--once=snapshot", "--leader-elect=false", "--quiet", "--config", config)
 	accept := "etcdha snapshot accept " + filepath.Base(s.find("snapshots/*")[2])
-	if code != 0 || len(events) != 1 || !strings.Contains(log, accept) {
-		t.Fatalf("exit code %d, %d events:\n%s", code, len(events), log)
+	switch {
+	case code != 0:
+		t.Fatalf("exit code %d, want 0:\n%s", code, log)
+	case len(events) != 1:
+		t.Fatalf("got %d events, want 1:\n%s", len(events), log)
+	case !strings.Contains(log, accept):
+		t.Fatalf("%q is missing in:\n%s", accept, log)
 	}
 	if e := <-events; e.Kind != notify.Notice || !strings.Contains(e.Hint, accept) {
 		t.Errorf("event: %+v", e)

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -59,8 +60,13 @@ func TestAlertmanagerAndPings_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	once("verify", 10, 1)
-	if got := alerts(); len(got) != 1 || got[0].Labels["subject"] != "verify" || !strings.HasPrefix(got[0].Annotations["summary"], "production: verify failed: ") {
-		t.Errorf("alerts %v", got)
+	failed := alerts()
+	if len(failed) != 1 {
+		t.Fatalf("got the alerts %v, want one", failed)
+	}
+	expect.Equal(t, "subject", failed[0].Labels["subject"], "verify")
+	if got, want := failed[0].Annotations["summary"], "production: verify failed: "; !strings.HasPrefix(got, want) {
+		t.Errorf("got the summary %q, want the prefix %q", got, want)
 	}
 
 	if err := os.RemoveAll(filepath.Dir(backups[0])); err != nil {

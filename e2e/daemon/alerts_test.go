@@ -47,7 +47,13 @@ func TestOneAlertAndOneEnd_long(t *testing.T) {
 	untilStored("prod: etcd member m3 is back")
 	hook.mu.Lock()
 	defer hook.mu.Unlock()
-	if len(hook.events) < 2 || !strings.HasSuffix(hook.events[0], "(seen on cp1)") || !strings.HasPrefix(hook.events[1], "recovery: ") {
-		t.Errorf("events: %q", hook.events)
+	if len(hook.events) < 2 {
+		t.Fatalf("got the events %q, want at least 2", hook.events)
+	}
+	if !strings.HasSuffix(hook.events[0], "(seen on cp1)") {
+		t.Errorf("got the events %q, want the first one seen on cp1", hook.events)
+	}
+	if !strings.HasPrefix(hook.events[1], "recovery: ") {
+		t.Errorf("got the events %q, want a recovery as the second one", hook.events)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -108,8 +109,10 @@ func TestDaemonsCapture_long(t *testing.T) {
 	between := put("while nobody captures")
 	put("before the takeover")
 	second.catchUp()
-	if holes, behind, loss := second.metric("capture_holes"), second.metric("capture_behind"), second.metric("capture_loss_seconds"); holes != 0 || behind != 0 || loss < 0 {
-		t.Errorf("%v holes, behind %v, loss %v", holes, behind, loss)
+	expect.Equal(t, "capture_holes", second.metric("capture_holes"), 0)
+	expect.Equal(t, "capture_behind", second.metric("capture_behind"), 0)
+	if loss := second.metric("capture_loss_seconds"); loss < 0 {
+		t.Errorf("capture_loss_seconds: got %v, want 0 or more", loss)
 	}
 	if page := e2etest.GetFromSocket(t, second.socket, "/"); !strings.Contains(page, "up to date") || !strings.Contains(page, `data-label="Holes">none`) {
 		t.Errorf("the page:\n%s", page)
@@ -129,9 +132,14 @@ func TestDaemonsCapture_long(t *testing.T) {
 	db := filepath.Join(dir, "between.db")
 	etcdha("snapshot", "get", "--rev="+between, db)
 	data, err := os.ReadFile(db)
-	if err != nil || !strings.Contains(string(data), "while nobody captures") || strings.Contains(string(data), "before the takeover") || second.Says("old changes were removed") {
-		t.Errorf("revision %s is not among the moments that are kept: %v", between, err)
+	expect.NoError(t, err)
+	if !strings.Contains(string(data), "while nobody captures") {
+		t.Errorf("revision %s lacks its own write", between)
 	}
+	if strings.Contains(string(data), "before the takeover") {
+		t.Errorf("revision %s has a later write", between)
+	}
+	expect.Omits(t, second.Log(), "old changes were removed")
 
 	configure(second, "{last: 1}")
 	if err := second.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
@@ -146,7 +154,9 @@ func TestDaemonsCapture_long(t *testing.T) {
 		etcdha("restore", "now", "--kubernetes", "--apiserver-stopped", "--data-dir="+dir, "--name="+c.Members[0].Name,
 			"--initial-cluster="+c.InitialCluster(), "--initial-advertise-peer-urls="+c.Members[0].PeerURL)
 	})
-	if got, err := c.Client.Get(t.Context(), "/story"); err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "the last write" {
-		t.Errorf("restored is %v, %v", got, err)
+	got, err := c.Client.Get(t.Context(), "/story")
+	expect.NoError(t, err)
+	if len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "the last write" {
+		t.Errorf("got %v after the restore, want the last write", got.Kvs)
 	}
 }

@@ -70,8 +70,11 @@ func TestCronJobOutlivesItsMember(t *testing.T) {
 	passes("snapshot")
 	passes("prune")
 	left := e2etest.BackupIDs(t, store)
-	if len(first) != 1 || len(left) != 1 || slices.Equal(first, left) {
-		t.Fatalf("the store had %q, and now has %q", first, left)
+	if len(first) != 1 || len(left) != 1 {
+		t.Fatalf("the store had %q, and now has %q; want one backup each time", first, left)
+	}
+	if left[0] == first[0] {
+		t.Fatalf("the store still has %s, want a newer backup", first[0])
 	}
 
 	restored, _ := e2etest.RestoreAndServe(t, filepath.Join(t.TempDir(), "data"), "restore", "latest", "--store", store)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -141,9 +142,10 @@ func (e *ending) goesOn(t *testing.T, by string) {
 			others = append(others, key)
 		}
 	}
-	if len(backups) != 1 || len(records) != 1 || len(others) > 0 {
-		t.Errorf("want one backup, one record, and nothing else:\n%s", strings.Join(keys, "\n"))
+	if len(backups) != 1 || len(records) != 1 {
+		t.Errorf("want one backup and one record, got:\n%s", strings.Join(keys, "\n"))
 	}
+	expect.Equal(t, "other objects in the store", others, nil)
 	if did := e.active.Says("a job was done", "job=snapshot"); did != (by == "first") {
 		t.Errorf("the first daemon has taken the backup: %t", did)
 	}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -40,9 +40,10 @@ func TestProxyAffectsOnlyItsCluster(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "etcdha.yaml")
 	e2etest.WriteFile(t, file, config)
 	stdout, stderr, code := e2etest.Etcdha(t, "daemon", "check", "--config="+file)
-	if code != 0 && code != 10 || !strings.Contains(stdout, "cluster proxied") || !strings.Contains(stdout, "1 of 1 healthy") {
-		t.Errorf("check ends with %d:\n%s%s", code, stdout, stderr)
+	if code != 0 && code != 10 {
+		t.Errorf("exit code %d, want 0 or 10:\n%s%s", code, stdout, stderr)
 	}
+	expect.Contains(t, stdout, "cluster proxied", "1 of 1 healthy")
 	d := e2etest.StartDaemon(t, "cp-1", config, e2etest.BriefLease...)
 	wait.Until(t, "the other cluster has three backups", func(ctx context.Context) error {
 		made, _ := filepath.Glob(filepath.Join(store, "direct", "*", "snapshots", "*"))

@@ -66,3 +66,11 @@ func ExpectAll(t *testing.T, text string, want ...string) {
 		}
 	}
 }
+
+// ExpectExit fails the test unless a command has the wanted exit code. The message includes the command's output.
+func ExpectExit(t *testing.T, got, want int, output string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("exit code %d, want %d:\n%s", got, want, output)
+	}
+}

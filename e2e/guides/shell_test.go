@@ -31,7 +31,10 @@ func newShell(t *testing.T, page string) *shell {
 	s := newShellWithoutExamples(t)
 	s.left = manual.Examples(t, page)
 	t.Cleanup(func() {
-		if len(s.left) > 0 && !t.Failed() && !t.Skipped() {
+		if t.Failed() || t.Skipped() {
+			return
+		}
+		if len(s.left) > 0 {
 			t.Errorf("%s: the test has not typed %q", page, s.left[0].Command)
 		}
 	})

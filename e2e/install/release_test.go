@@ -100,9 +100,13 @@ func TestChangedDownloadsAreRefused(t *testing.T) {
 		{`cp "$FILE" other.deb; FILE=other.deb`, "no properly formatted checksum lines"},
 	} {
 		verify := h.fetch("deb", newer)
-		if out, err := h.try(c.change + "\n" + verify); err == nil || !strings.Contains(out, c.want) || strings.Contains(out, ": OK") {
-			t.Errorf("after %s: %v\n%s", c.change, err, out)
+		out, err := h.try(c.change + "\n" + verify)
+		t.Log("after", c.change)
+		if err == nil {
+			t.Errorf("the download was accepted:\n%s", out)
 		}
+		expect.Contains(t, out, c.want)
+		expect.Omits(t, out, ": OK")
 	}
 }
 

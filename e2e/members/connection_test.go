@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -24,15 +25,10 @@ func TestAPIServerBehindProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := e2etest.MustEtcdha(t, "apiserver", "show", "--file", manifest)
-	if !strings.Contains(out, proxy+"  ok") || !strings.Contains(out, "members   unknown") || !strings.Contains(out,
-		": the endpoint is a proxy") {
-		t.Errorf("shown:\n%s", out)
-	}
+	expect.Contains(t, out, proxy+"  ok", "members   unknown", ": the endpoint is a proxy")
 	_, stderr, code := e2etest.Etcdha(t, "apiserver", "rewire", "--from-members", "--file", manifest)
-	if code != 1 || !strings.Contains(stderr, ": the endpoint is a proxy") || !strings.Contains(stderr,
-		"hint: pass the client URLs of the members") {
-		t.Errorf("exit %d:\n%s", code, stderr)
-	}
+	e2etest.ExpectExit(t, code, 1, stderr)
+	expect.Contains(t, stderr, ": the endpoint is a proxy", "hint: pass the client URLs of the members")
 	if data, err := os.ReadFile(manifest); err != nil || string(data) != text {
 		t.Errorf("the manifest is now %s, %v", data, err)
 	}

@@ -121,8 +121,11 @@ func TestCorruptionHints(t *testing.T) {
 
 	_, advice, _ := e2etest.Etcdha(t, e2etest.With(all, "alarm", "list")...)
 	steps := regexp.MustCompile(`stop \S+, then: |etcdha [^;\n]+`).FindAllString(advice, -1)
-	if len(steps) < 4 || !strings.HasPrefix(steps[0], "etcdha member remove") || !strings.HasPrefix(steps[1], "stop ") {
-		t.Fatalf("the advice is\n%s", advice)
+	if len(steps) < 4 {
+		t.Fatalf("got %d steps, want at least 4:\n%s", len(steps), advice)
+	}
+	if !strings.HasPrefix(steps[0], "etcdha member remove") || !strings.HasPrefix(steps[1], "stop ") {
+		t.Fatalf("want the advice to remove the member and then stop it, got:\n%s", advice)
 	}
 	for _, step := range steps[:4] {
 		switch {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -108,16 +109,22 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	for _, match := range finished.FindAllStringSubmatch(out, -1) {
 		done = append(done, match[1])
 	}
-	if len(done) != 3 || strings.Count(out, "\n") != 3 || done[2] != leader {
-		t.Errorf("%q were defragmented, led by %s:\n%s", done, leader, out)
+	if len(done) != 3 || done[2] != leader {
+		t.Errorf("%q were defragmented, want 3 members with the leader %s last:\n%s", done, leader, out)
+	}
+	if lines := strings.Count(out, "\n"); lines != 3 {
+		t.Errorf("got %d lines, want 3:\n%s", lines, out)
 	}
 	out = e2etest.MustEtcdha(t, e2etest.With(c.Flags()[1:], "defrag", "--endpoints="+all[1])...)
-	if match := finished.FindStringSubmatch(out); strings.Count(out, "\n") != 1 || match == nil || match[1] != all[1] {
-		t.Errorf("want only %s to be defragmented:\n%s", all[1], out)
+	if match := finished.FindStringSubmatch(out); match == nil || match[1] != all[1] {
+		t.Errorf("want %s to be defragmented:\n%s", all[1], out)
+	}
+	if lines := strings.Count(out, "\n"); lines != 1 {
+		t.Errorf("got %d lines, want 1:\n%s", lines, out)
 	}
 	c.KillMember(c.Members[2])
 	stdout, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags()[1:], "defrag", "--endpoints="+all[0])...)
-	if code != 11 || stdout != "" || !strings.Contains(stderr, "out of service") {
-		t.Errorf("while another member is down: exit %d\n%s%s", code, stdout, stderr)
-	}
+	e2etest.ExpectExit(t, code, 11, stderr)
+	expect.Equal(t, "stdout while another member is down", stdout, "")
+	expect.Contains(t, stderr, "out of service")
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -26,9 +27,8 @@ func twoOperators(t *testing.T) {
 
 	_, stderr, code := e2etest.Etcdha(t, e2etest.With(s.on("m1"), "member", "move-leader", "best")...)
 	who := fmt.Sprintf("pid %d", first.Process.Pid)
-	if code != 1 || !strings.Contains(stderr, who) || !strings.Contains(stderr, "since") {
-		t.Errorf("the second operator: exit %d, and its output does not name %s\n%s", code, who, stderr)
-	}
+	e2etest.ExpectExit(t, code, 1, stderr)
+	expect.Contains(t, stderr, who, "since")
 
 	second := s.begin(t, "member", "move-leader", "best")
 	leader := s.leader()
@@ -115,8 +115,10 @@ func addThatTakesTooLong(t *testing.T) {
 	s := newSite(t, "37", 1, 2)
 	add := e2etest.With(s.on("m1"), "member", "add", "m2", "--peer-urls="+s.host("m2").PeerURL, "--wait=3s")
 	_, stderr, code := e2etest.Run(t, e2etest.Tool("etcdha"), add...)
-	if code != 1 || len(s.members()) != 1 || !strings.Contains(stderr, "has therefore been removed") {
-		t.Errorf("never started: exit %d, members %v\n%s", code, s.members(), stderr)
+	e2etest.ExpectExit(t, code, 1, stderr)
+	expect.Contains(t, stderr, "has therefore been removed")
+	if members := s.members(); len(members) != 1 {
+		t.Errorf("m2 never started: got the members %v, want one", members)
 	}
 
 	// This learner starts, and stops before etcdha observes it.
@@ -142,8 +144,10 @@ func addThatTakesTooLong(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended.Wait()
-	if learners := s.learners(); code2 != 1 || len(learners) != 1 || !strings.Contains(stderr, "hint: the member stays a learner") {
-		t.Errorf("started: exit %d, learners %v\n%s", code2, learners, stderr)
+	e2etest.ExpectExit(t, code2, 1, stderr)
+	expect.Contains(t, stderr, "hint: the member stays a learner")
+	if learners := s.learners(); len(learners) != 1 {
+		t.Errorf("m2 has started: got the learners %v, want one", learners)
 	}
 	s.resume("m2")
 	wait.Until(t, "m2 is promoted", func(context.Context) error {

@@ -191,8 +191,9 @@ func joinsGuarded(t *testing.T, version string, needsSnapshot bool) {
 	})
 	e2etest.UntilHealthy(t, second)
 	got, err := e2etest.Connect(t, second).Get(t.Context(), "count", clientv3.WithSerializable())
-	if err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != fmt.Sprint(writes) {
-		t.Errorf("the new member has %v, %v", got, err)
+	expect.NoError(t, err)
+	if len(got.Kvs) != 1 || string(got.Kvs[0].Value) != fmt.Sprint(writes) {
+		t.Errorf("the new member has %v, want the count %v", got.Kvs, writes)
 	}
 }
 

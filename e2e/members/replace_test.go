@@ -100,8 +100,12 @@ func replaceWhileKilled(t *testing.T, version string, noSpace bool) {
 	if want := []string{"remove", "add", "promote"}; !slices.Equal(steps, want) {
 		t.Errorf("the steps were %v, expected %v, each once", steps, want)
 	}
-	if got := s.voters(); len(got) != 3 || slices.Contains(got, stopped) || !slices.Contains(got, "m4") {
-		t.Errorf("voters: %v", got)
+	voters := s.voters()
+	if len(voters) != 3 {
+		t.Errorf("got the voters %v, want 3", voters)
+	}
+	if slices.Contains(voters, stopped) || !slices.Contains(voters, "m4") {
+		t.Errorf("got the voters %v, want m4 in place of %s", voters, stopped)
 	}
 	if noSpace {
 		s.etcdha(t, s.leader(), "alarm", "disarm")

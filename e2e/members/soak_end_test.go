@@ -143,7 +143,10 @@ func (s *soak) recorded(store *soakStore, records []soakRecord) {
 			newest = max(newest, id)
 		}
 		i, there := slices.BinarySearch(store.ids, newest)
-		if newest == "" || !there && len(store.ids)-i < fewest {
+		switch {
+		case newest == "":
+			s.t.Errorf("%s: the run of %s names no backup: %q", store.name, r.Slot, r.Summary)
+		case !there && len(store.ids)-i < fewest:
 			s.t.Errorf("%s: the run of %s says %q, listed is %v", store.name, r.Slot, r.Summary, store.ids)
 		}
 	}

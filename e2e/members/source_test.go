@@ -15,6 +15,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore"
@@ -43,9 +44,10 @@ func TestDifferingMemberIsNamed(t *testing.T) {
 	if code != 10 {
 		t.Errorf("exit %d, expected 10", code)
 	}
-	if strings.Count(stdout, "ok    live") != 2 || strings.Count(stdout, "FAIL  live") != 1 || !strings.Contains(stderr, "on m3 ("+m3.ClientURL+")") {
-		t.Errorf("m3 is not named:\n%s%s", stdout, stderr)
+	if passed, failed := strings.Count(stdout, "ok    live"), strings.Count(stdout, "FAIL  live"); passed != 2 || failed != 1 {
+		t.Errorf("%d members pass and %d fail, want 2 and 1:\n%s", passed, failed, stdout)
 	}
+	expect.Contains(t, stderr, "on m3 ("+m3.ClientURL+")")
 	// The snapshot of this member is valid and equals its own data, but differs from the others.
 	file := filepath.Join(t.TempDir(), "m3.db")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags()[1:], "snapshot", "save", file, "--endpoints="+m3.ClientURL, "--live-hash=on")...)
@@ -227,8 +229,10 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 		t.Fatalf("%d backups, expected 3", len(backups))
 	}
 	a, b, now := backups[0].Cluster, backups[1].Cluster, backups[2].Cluster
-	if a != b || now.ID != a.ID || now.Lineage == a.Lineage {
-		t.Errorf("lineages: %v %v %v", a, b, now)
+	expect.Equal(t, "cluster of the second backup", b, a)
+	expect.Equal(t, "cluster ID after the restore", now.ID, a.ID)
+	if now.Lineage == a.Lineage {
+		t.Errorf("the restored cluster has kept the lineage %s, want a new one", a.Lineage)
 	}
 
 	list := e2etest.MustEtcdha(t, "snapshot", "list", "--store", store)
@@ -250,8 +254,14 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 	// A second restore of the same backup ends above what the first one had reached: no watch misses an event.
 	again := e2etest.MustEtcdha(t, "restore", backups[1].ID, "--store", store, "--data-dir", filepath.Join(t.TempDir(), "again"), "--kubernetes", "--apiserver-stopped")
 	raised := regexp.MustCompile(`bumped +to revision (\d+)`).FindStringSubmatch(again)
-	if revision, err := strconv.ParseInt(raised[1], 10, 64); err != nil || backups[2].Revision < restore.KubernetesBump || revision <= backups[2].Revision {
-		t.Errorf("raised to %d from %+v: %v", revision, backups, err)
+	revision, err := strconv.ParseInt(raised[1], 10, 64)
+	expect.NoError(t, err)
+	reached := backups[2].Revision
+	if reached < restore.KubernetesBump {
+		t.Errorf("the first restore has reached revision %d, want at least %d", reached, restore.KubernetesBump)
+	}
+	if revision <= reached {
+		t.Errorf("the second restore has bumped to revision %d, want more than %d", revision, reached)
 	}
 
 	// A backup of the old lineage is not compared with the live cluster.

@@ -79,8 +79,11 @@ func (d *disaster) checkAgreement(tried, done result) {
 	}
 	planned := plannedStep.FindAllString(tried.stdout, -1)
 	isTrial := len(planned) == 0 && done.code == 0 // its exit code is about a loss of all disks
-	if !slices.Equal(planned, plannedStep.FindAllString(done.stdout, -1)) || tried.code != done.code && !isTrial {
-		d.t.Fatalf("the dry run has ended otherwise, with exit code %d:\n%s%s", tried.code, tried.stdout, tried.stderr)
+	if !slices.Equal(planned, plannedStep.FindAllString(done.stdout, -1)) {
+		d.t.Fatalf("the dry run has planned other steps than the real run:\n%s%s", tried.stdout, tried.stderr)
+	}
+	if tried.code != done.code && !isTrial {
+		d.t.Fatalf("the dry run has the exit code %d, want %d:\n%s%s", tried.code, done.code, tried.stdout, tried.stderr)
 	}
 }
 
@@ -88,7 +91,10 @@ func (d *disaster) checkAgreement(tried, done result) {
 func (d *disaster) checkEnd(done result) {
 	tables := hostTable.FindAllString(done.stdout, -1)
 	if !slices.ContainsFunc(d.reachable(), func(n *node) bool { return strings.Contains(tables[len(tables)-1], n.name+"    serves") }) {
-		if plannedStep.MatchString(d.printed) || len(d.with(foreign)) == 0 && !slices.Contains(d.hosts, stranger) {
+		if plannedStep.MatchString(d.printed) {
+			d.t.Fatal("it has planned steps and ended, and no member serves")
+		}
+		if len(d.with(foreign)) == 0 && !slices.Contains(d.hosts, stranger) {
 			d.t.Fatal("it has ended, and no member serves")
 		}
 		return // it has seen only the other cluster, which is healthy

@@ -39,9 +39,12 @@ func TestStackedToExternalAndBack(t *testing.T) {
 
 	cp1 := m.planes[0]
 	before := cp1.read(apiserverFile)
-	if r := cp1.run("etcdha apiserver rollback --endpoints=" + stackedServer); r.code != 11 || !strings.Contains(r.stderr, firstExternal) || cp1.read(apiserverFile) != before {
-		t.Errorf("a rollback to the removed member was not refused: %+v", r)
+	refused := cp1.run("etcdha apiserver rollback --endpoints=" + stackedServer)
+	if refused.code != 11 {
+		t.Errorf("a rollback to the removed member has the exit code %d, want 11: %+v", refused.code, refused)
 	}
+	expect.Contains(t, refused.stderr, firstExternal)
+	expect.Equal(t, "manifest after a refused rollback", cp1.read(apiserverFile), before)
 }
 
 // A move is a cluster whose etcd changes its hosts.

@@ -127,7 +127,12 @@ func guardIsTakenBack(n *node) {
 	guard := n.start("etcdha member guard --yes --wait=20s")
 	n.cluster.until("the manifest has changed", func() error { return n.run("grep -q state=existing " + manifest).err() })
 	n.must("while grep -q state=existing " + manifest + "; do sleep 0.1; done; rm " + stray)
-	if r := guard.wait(); r.code != 1 || !strings.Contains(r.stderr, "the change was rolled back") || n.read(manifest) != before {
-		n.t.Fatalf("the guard was not taken back: %+v", r)
+	switch r := guard.wait(); {
+	case r.code != 1:
+		n.t.Fatalf("exit code %d, want 1: %+v", r.code, r)
+	case !strings.Contains(r.stderr, "the change was rolled back"):
+		n.t.Fatalf("the guard reports no rollback: %+v", r)
+	case n.read(manifest) != before:
+		n.t.Fatalf("the guard has not restored the manifest: %+v", r)
 	}
 }

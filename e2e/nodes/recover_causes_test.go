@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // recover names what is wrong with a host, and restores nothing unless data are lost.
@@ -40,9 +42,10 @@ func TestRecoverFindsTheCause(t *testing.T) {
 	w1.prints(line, 1, "/var/lib/etcd is listed in /etc/fstab, but is not mounted")
 	w2.must("mount /var/lib/etcd")
 	w1.recovers("", "the data is intact on 2 of 2 members")
-	if lost, id := in.lostOn(w2); len(lost) > 0 || id != in.id || w1.must(etcdPID) != before {
-		t.Errorf("the cluster was disturbed, and has lost %v", lost)
-	}
+	lost, id := in.lostOn(w2)
+	expect.Equal(t, "lost writes", lost, nil)
+	expect.Equal(t, "cluster ID", id, in.id)
+	expect.Equal(t, "process of etcd on w1", w1.must(etcdPID), before)
 	in.logsIn(w1, w2)
 }
 

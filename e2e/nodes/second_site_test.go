@@ -140,8 +140,11 @@ func (s *sites) findsDeleted(h standbyHost) {
 	}
 	for moment, exists := range map[string]bool{fmt.Sprint("--before ", deleted): true, "--at " + existed: true, fmt.Sprint("--rev ", deleted): false} {
 		r := h.run(withStore(t, "etcdha snapshot extract configmaps/doomed -n default "+moment))
-		if strings.Contains(r.stdout, "name: doomed\n") != exists || !exists && !strings.Contains(r.stderr, "its deletion began") {
-			t.Errorf("%s: it should exist: %v\n%+v", moment, exists, r)
+		if found := strings.Contains(r.stdout, "name: doomed\n"); found != exists {
+			t.Errorf("%s: the ConfigMap exists: got %t, want %t\n%+v", moment, found, exists, r)
+		}
+		if !exists && !strings.Contains(r.stderr, "its deletion began") {
+			t.Errorf("%s: the error does not say when the deletion began\n%+v", moment, r)
 		}
 	}
 }
@@ -217,8 +220,11 @@ func (n *node) servesAll(acked []rememberedWrite, revision int64, lost time.Time
 	for _, w := range acked {
 		want := w.Metadata
 		got, ok := served[want.Name]
-		if ok != (numberIn(t, `\d+`, want.ResourceVersion) <= revision) || ok && (got.UID != want.UID || got.ResourceVersion != want.ResourceVersion) {
-			t.Errorf("restored up to revision %d: %s had uid %s at %s, and has %q at %q", revision, want.Name, want.UID, want.ResourceVersion, got.UID, got.ResourceVersion)
+		what := fmt.Sprintf("%s, written at %s and restored up to revision %d", want.Name, want.ResourceVersion, revision)
+		expect.Equal(t, what+": exists", ok, numberIn(t, `\d+`, want.ResourceVersion) <= revision)
+		if ok {
+			expect.Equal(t, what+": UID", got.UID, want.UID)
+			expect.Equal(t, what+": resource version", got.ResourceVersion, want.ResourceVersion)
 		}
 		if !ok {
 			missing, oldest = missing+1, max(oldest, lost.Sub(w.at))

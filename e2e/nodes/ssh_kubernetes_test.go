@@ -136,7 +136,9 @@ func (o *oneLiners) hasMembers(names ...string) {
 		if o.killedAt == "-> rewire kube-apiserver on "+n.name {
 			most = 3 // with the new list, with the old one after the interrupt, and with the new one again
 		}
-		if isLeftToAgent := *killSeed != 0 && n != o.at; !isLeftToAgent && (restarts < 1 || restarts > most) {
+		isLeftToAgent := *killSeed != 0 && n != o.at
+		inRange := 1 <= restarts && restarts <= most
+		if !isLeftToAgent && !inRange {
 			o.t.Errorf("want 1 to %d restarts on %s, got the processes\n%s", most, n.name, pids)
 		}
 		n.lists("cat /etc/etcdha/config.yaml"+listed, urls...)

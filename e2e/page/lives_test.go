@@ -3,6 +3,7 @@ package page_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -70,8 +71,9 @@ func TestDaemonDoesNotAnswer(t *testing.T) {
 
 	serve(t, w, config.Server{Listen: strings.TrimPrefix(url, "https://")})
 	b.until(lost + ` === ""`)
+	failedRequest := regexp.MustCompile(`ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE`)
 	for _, c := range b.heard() { // the failed requests are expected
-		if !strings.Contains(c, "ERR_CONNECTION_REFUSED") && !strings.Contains(c, "ERR_CONNECTION_RESET") && !strings.Contains(c, "ERR_EMPTY_RESPONSE") {
+		if !failedRequest.MatchString(c) {
 			t.Errorf("the browser complains: %s", c)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -62,9 +63,9 @@ func TestRehearsalOfEverythingHard_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	stdout, _, code := e2etest.Etcdha(t, "restore", "rehearse", "latest", "--store", store, "--spool-dir", dir)
-	if code != 10 || !strings.Contains(stdout, "FAIL  stored bytes") || strings.Contains(stdout, "restore ") {
-		t.Errorf("after a flipped byte: exit %d\n%s", code, stdout)
-	}
+	e2etest.ExpectExit(t, code, 10, stdout)
+	expect.Contains(t, stdout, "FAIL  stored bytes")
+	expect.Omits(t, stdout, "restore ")
 	if left, _ := filepath.Glob(filepath.Join(dir, "*throwaway*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
@@ -202,9 +203,14 @@ func TestKilledFileSave_long(t *testing.T) {
 		}
 		left, _ := filepath.Glob(filepath.Join(dir, ".*"))
 		for _, name := range left { // Linux cannot link over a file, so a complete one has a second name for a moment
-			if _, _, code := e2etest.Etcdha(t, "snapshot", "verify", name); code != 0 || signal != syscall.SIGKILL || os.Remove(name) != nil {
+			if signal != syscall.SIGKILL {
 				t.Errorf("%s has left behind %s", signal, name)
+				continue
 			}
+			if _, stderr, code := e2etest.Etcdha(t, "snapshot", "verify", name); code != 0 {
+				t.Errorf("%s has left behind the incomplete file %s:\n%s", signal, name, stderr)
+			}
+			expect.NoError(t, os.Remove(name))
 		}
 	}
 	e2etest.MustEtcdha(t, "snapshot", "verify", file)
@@ -251,9 +257,8 @@ func TestDiskFull_long(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			out, code := small(t, test.script)
-			if code != test.code || !strings.Contains(out, test.want) || !strings.Contains(out, test.left) {
-				t.Errorf("exit %d:\n%s", code, out)
-			}
+			e2etest.ExpectExit(t, code, test.code, out)
+			expect.Contains(t, out, test.want, test.left)
 			if _, left, _ := strings.Cut(out, "left:"); strings.Contains(strings.SplitN(left, "\n", 2)[0], "db.zst") {
 				t.Errorf("incomplete files are left:\n%s", out)
 			}

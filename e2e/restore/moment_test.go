@@ -241,7 +241,10 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 	hash := e2etest.HashAt(t, client, rev)
 	want, known := w.hashes[[2]int64{rev, max(hash.CompactRevision, 0)}]
 	// The cluster may have answered from its cache for the revision of the compaction, with the compaction before it.
-	if !known && rev > w.compact || known && hash.Hash != want {
+	if !known && rev > w.compact {
+		t.Errorf("revision %d, compacted at %d: no HashKV was recorded", rev, hash.CompactRevision)
+	}
+	if known && hash.Hash != want {
 		t.Errorf("revision %d, compacted at %d: HashKV is %08x, was %08x", rev, hash.CompactRevision, hash.Hash, want)
 	}
 	w.hasNoEndlessLease(t, client)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // TestRestoreToAMinute restores a cluster as it was before a deletion, by the time in the leases of its nodes.
@@ -49,9 +50,11 @@ func TestRestoreToAMinute(t *testing.T) {
 	stdout, stderr, code := e2etest.Etcdha(t, "snapshot", "log", "--since", start.Format(time.RFC3339), store, "--endpoints=http://127.0.0.1:1")
 	e2etest.ExpectAll(t, stderr, "the list has a gap: no backup contains the changes in this period")
 	inOrder := regexp.MustCompile(`(?s)created +namespaces/web.*deleted +namespaces/shop.*created +namespaces/later`)
-	if !inOrder.MatchString(stdout) || code != 0 || strings.Contains(stdout, "lost") {
-		t.Errorf("exit %d of the log over two backups:\n%s%s", code, stdout, stderr)
+	e2etest.ExpectExit(t, code, 0, stderr)
+	if !inOrder.MatchString(stdout) {
+		t.Errorf("the log over two backups does not match %s:\n%s", inOrder, stdout)
 	}
+	expect.Omits(t, stdout, "lost")
 
 	at := func(d time.Duration) string { return start.Add(d).UTC().Format(time.RFC3339) }
 	out := e2etest.MustEtcdha(t, "restore", "--at", at(165*time.Second), store, "--data-dir", filepath.Join(t.TempDir(), "data"))

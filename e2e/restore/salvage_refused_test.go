@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // TestSalvageOfRefusedRequests_long salvages a log with requests that only older members accept, and a log does not tell their
@@ -104,12 +105,17 @@ func salvageRefused(t *testing.T, version string, denied, full error) {
 	if err := json.Unmarshal([]byte(e2etest.MustEtcdha(t, "restore", "salvage", data, "--out", file, "-w", "json")), &out); err != nil {
 		t.Fatal(err)
 	}
-	if out.Snapshot.Refused != 2 || out.Snapshot.OverQuota != 1 || out.Snapshot.Entries < 3 {
-		t.Errorf("%+v", out.Snapshot)
+	expect.Equal(t, "refused requests", out.Snapshot.Refused, 2)
+	expect.Equal(t, "requests over the quota", out.Snapshot.OverQuota, 1)
+	if out.Snapshot.Entries < 3 {
+		t.Errorf("got %d entries, want at least 3", out.Snapshot.Entries)
 	}
 	keys := e2etest.KeysIn(t, file)
-	if !keys["/app/before"] || !keys["/app/nested"] || !keys["/app/full"] || keys["/app/small"] || keys["/root/nested"] {
-		t.Errorf("the snapshot has the keys %v", keys)
+	for _, key := range []string{"/app/before", "/app/nested", "/app/full"} {
+		expect.Equal(t, "the snapshot has "+key, keys[key], true)
+	}
+	for _, key := range []string{"/app/small", "/root/nested"} {
+		expect.Equal(t, "the snapshot has "+key, keys[key], false)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -26,9 +27,9 @@ func TestSalvageWithALostStore_long(t *testing.T) {
 			checkLostStore(t, file, stdout, stderr, code)
 
 			stdout, stderr, code = e2etest.Etcdha(t, "restore", "salvage", data, "--store", store)
-			if code != 12 || stdout != "" || !strings.Contains(stderr, "store unavailable") {
-				t.Errorf("without FILE: exit %d:\n%s%s", code, stdout, stderr)
-			}
+			e2etest.ExpectExit(t, code, 12, stderr)
+			expect.Equal(t, "stdout without FILE", stdout, "")
+			expect.Contains(t, stderr, "store unavailable")
 		})
 	}
 	t.Run("a mount whose server is gone", func(t *testing.T) {
@@ -48,8 +49,8 @@ func TestSalvageWithALostStore_long(t *testing.T) {
 
 func checkLostStore(t *testing.T, file, stdout, stderr string, code int) {
 	t.Helper()
-	if code != 12 || !strings.Contains(stdout, "Snapshot saved at "+file) || !strings.Contains(stderr, "store unavailable") {
-		t.Errorf("exit %d:\n%s%s", code, stdout, stderr)
-	}
+	e2etest.ExpectExit(t, code, 12, stdout+stderr)
+	expect.Contains(t, stdout, "Snapshot saved at "+file)
+	expect.Contains(t, stderr, "store unavailable")
 	e2etest.MustEtcdha(t, "snapshot", "verify", file)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -70,10 +71,8 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	e2etest.MustEtcdha(t, "snapshot", "save", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ","))
 	restored := regexp.MustCompile(`compared with (\S+)`).FindStringSubmatch(stdout)[1]
 	_, stderr, code := e2etest.Etcdha(t, check...)
-	if code != 2 || !strings.Contains(stderr, "was taken from this cluster") || !strings.Contains(stderr,
-		"specify the id of the backup that was restored") {
-		t.Errorf("exit %d for a backup of the new cluster:\n%s", code, stderr)
-	}
+	e2etest.ExpectExit(t, code, 2, stderr)
+	expect.Contains(t, stderr, "was taken from this cluster", "specify the id of the backup that was restored")
 	check[2] = restored
 	e2etest.MustEtcdha(t, check...)
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store", store, "--endpoints=127.0.0.1:1"), "-r1000000")
@@ -82,8 +81,13 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store", store)...)
 	_, stderr, code = e2etest.Etcdha(t, "restore", "latest", "--store", store, "--data-dir", filepath.Join(dir, "again"), "--kubernetes", "--apiserver-stopped", "--endpoints=http://127.0.0.1:1")
 	lines := regexp.MustCompile(`(?m)^  (etcdha restore \S+-r(\d+)-.* --data-dir .* --kubernetes .*)$`).FindAllStringSubmatch(stderr, -1)
-	if code != 2 || len(lines) != 2 || len(lines[1][2]) < len("1000000000") {
-		t.Fatalf("exit %d, and these lines to run: %q\n%s", code, lines, stderr)
+	switch {
+	case code != 2:
+		t.Fatalf("exit code %d, want 2:\n%s", code, stderr)
+	case len(lines) != 2:
+		t.Fatalf("got %d commands to run, want 2:\n%s", len(lines), stderr)
+	case len(lines[1][2]) < len("1000000000"):
+		t.Fatalf("the second command restores revision %s, want a bumped one:\n%s", lines[1][2], stderr)
 	}
 	e2etest.MustRun(t, "sh", "-c", "PATH="+e2etest.Bin+":$PATH\n"+lines[0][1])
 }
@@ -132,8 +136,10 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		return wait.That(got.Count == 1, "the pod is missing at revision %d", got.Header.Revision)
 	})
 	stdout, _, code := e2etest.Etcdha(t, "restore", "check", filepath.Join(dir, "s.db"), "--endpoints", client)
-	if code != 10 || !strings.Contains(stdout, "FAIL  revision") || !strings.Contains(stdout, "restore again with --kubernetes") ||
-		!strings.Contains(stdout, "- restart kube-controller-manager") || !regexp.MustCompile(`- no node has come back yet\. .*:\n    etcdha restore check \S+/s\.db --endpoints`).MatchString(stdout) {
-		t.Errorf("exit %d after a restore without --kubernetes:\n%s", code, stdout)
+	e2etest.ExpectExit(t, code, 10, stdout)
+	expect.Contains(t, stdout, "FAIL  revision", "restore again with --kubernetes", "- restart kube-controller-manager")
+	checkAgain := regexp.MustCompile(`- no node has come back yet\. .*:\n    etcdha restore check \S+/s\.db --endpoints`)
+	if !checkAgain.MatchString(stdout) {
+		t.Errorf("the output does not match %s:\n%s", checkAgain, stdout)
 	}
 }

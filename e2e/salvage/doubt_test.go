@@ -43,8 +43,10 @@ func (c *crash) leavesOutADoubtfulValue(t *testing.T) {
 	client, _ := e2etest.RestoreAndServe(t, t.TempDir(), "restore", file)
 	served := e2etest.AllKeys(t, client)
 	for name, kv := range c.stateAt(c.revision()) {
-		if value, exists := served[name]; exists != (kv.Version > 0 && name != key) || exists && value != string(kv.Value) {
-			t.Errorf("%s is wrong; it exists: %t", name, exists)
+		value, exists := served[name]
+		expect.Equal(t, name+" exists", exists, kv.Version > 0 && name != key)
+		if exists && value != string(kv.Value) {
+			t.Errorf("%s: got %.40q, want %.40q", name, value, kv.Value)
 		}
 	}
 }

@@ -6,15 +6,21 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // warns expects a command to succeed with that many warnings of a missing right, and returns its output.
 func (u user) warns(t *testing.T, times int, args ...string) string {
 	t.Helper()
 	stdout, stderr, code := e2etest.Run(t, "env", u.envArgs(args)...)
-	if code != 0 || strings.Count(stdout+stderr, "lack the right s3:") != times || strings.Contains(stdout+stderr, "AccessDenied") {
-		t.Errorf("%s: exit %d, want %d warnings\n%s%s", args, code, times, stdout, stderr)
+	out := stdout + stderr
+	if code != 0 {
+		t.Errorf("%s: exit code %d, want 0\n%s", args, code, out)
 	}
+	if got := strings.Count(out, "lack the right s3:"); got != times {
+		t.Errorf("%s: got %d warnings, want %d\n%s", args, got, times, out)
+	}
+	expect.Omits(t, out, "AccessDenied")
 	return stdout + stderr
 }
 

@@ -77,9 +77,11 @@ func (s server) addUser(t *testing.T, policy string) user {
 func (u user) can(t *testing.T, want string, args ...string) {
 	t.Helper()
 	stdout, stderr, code := e2etest.Run(t, "env", u.envArgs(args)...)
-	if code != 0 || strings.Contains(stderr, "AccessDenied") || !strings.Contains(stdout+stderr, want) {
-		t.Errorf("%s: exit %d, want %q\n%s%s", args, code, want, stdout, stderr)
+	if code != 0 {
+		t.Errorf("%s: exit code %d, want 0\n%s%s", args, code, stdout, stderr)
 	}
+	expect.Omits(t, stderr, "AccessDenied")
+	expect.Contains(t, stdout+stderr, want)
 }
 
 func (u user) cannot(t *testing.T, args ...string) {
