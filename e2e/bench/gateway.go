@@ -77,8 +77,8 @@ func startGateway(ctx context.Context, o *options, dir string, canLock bool) (*g
 	}
 	if err := g.makeBucket(ctx, address, canLock); err != nil {
 		g.close()
-		said, _ := os.ReadFile(logFile)
-		return nil, fmt.Errorf("start versitygw: %w\n%s", err, said)
+		printed, _ := os.ReadFile(logFile)
+		return nil, fmt.Errorf("start versitygw: %w\n%s", err, printed)
 	}
 	return g, nil
 }

@@ -49,11 +49,13 @@ func (t *tools) withInstallation(ctx context.Context, isLocked bool, ages []time
 	}
 	defer g.close()
 	in := &installation{tools: t, file: filepath.Join(dir, "config.yaml")}
-	if in.meter, err = startMeter(g); err != nil {
+	in.meter, err = startMeter(g)
+	if err != nil {
 		return err
 	}
 	defer in.meter.Close()
-	if in.member, err = startMember(ctx, t.o, dir, shape{keys: 100, valueSize: changeSize}); err != nil {
+	in.member, err = startMember(ctx, t.o, dir, shape{keys: 100, valueSize: changeSize})
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, in.member.close()) }()

@@ -118,7 +118,8 @@ func (o *options) check(rest []string) (err error) {
 	case !slices.ContainsFunc(parts, o.wants):
 		return fmt.Errorf("unknown part %q", o.only)
 	}
-	if o.dir, err = filepath.Abs(o.dir); err != nil {
+	o.dir, err = filepath.Abs(o.dir)
+	if err != nil {
 		return err
 	}
 	o.bin, err = filepath.Abs(o.bin)

@@ -43,7 +43,7 @@ func measure(ctx context.Context, p pipeline, env []string) (usage, error) {
 	done, peak := make(chan struct{}), make(chan int64)
 	go func() { peak <- watchMemory(r.pids(), done) }()
 	err = r.wait()
-	u := usage{wall: time.Since(start), cpu: r.cpu(), output: r.said[len(r.said)-1].Bytes()}
+	u := usage{wall: time.Since(start), cpu: r.cpu(), output: r.printed[len(r.printed)-1].Bytes()}
 	close(done)
 	u.anon = <-peak
 	return u, err

@@ -16,8 +16,8 @@ type pipeline [][]string
 
 // running is a pipeline that was started.
 type running struct {
-	cmds []*exec.Cmd
-	said []*bytes.Buffer // output of each command, except what the next one reads
+	cmds    []*exec.Cmd
+	printed []*bytes.Buffer // output of each command, except what the next one reads
 }
 
 // start starts all commands or none.
@@ -26,14 +26,14 @@ func (p pipeline) start(ctx context.Context, env []string) (*running, error) {
 	var input *os.File
 	for i, argv := range p {
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the programs that make has built or asked for
-		said := new(bytes.Buffer)
-		cmd.Stdout, cmd.Stderr, cmd.Env = said, said, env
+		printed := new(bytes.Buffer)
+		cmd.Stdout, cmd.Stderr, cmd.Env = printed, printed, env
 		var err error
 		if input, err = connect(cmd, input, i == len(p)-1); err != nil {
 			r.kill()
 			return nil, fmt.Errorf("run %s: %w", argv[0], err)
 		}
-		r.cmds, r.said = append(r.cmds, cmd), append(r.said, said)
+		r.cmds, r.printed = append(r.cmds, cmd), append(r.printed, printed)
 	}
 	return r, nil
 }
@@ -66,7 +66,7 @@ func (r *running) wait() error {
 	var errs []error
 	for i, cmd := range r.cmds {
 		if err := cmd.Wait(); err != nil {
-			errs = append(errs, fmt.Errorf("run %s: %w\n%s", strings.Join(cmd.Args, " "), err, r.said[i]))
+			errs = append(errs, fmt.Errorf("run %s: %w\n%s", strings.Join(cmd.Args, " "), err, r.printed[i]))
 		}
 	}
 	return errors.Join(errs...)

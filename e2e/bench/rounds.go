@@ -25,7 +25,8 @@ func (o *options) newRounds() []round {
 
 // measureBackup measures how snapshots are saved, verified and restored.
 func (t *tools) measureBackup(ctx context.Context, w io.Writer) (err error) {
-	if t.gateway, err = startGateway(ctx, t.o, t.dir, false); err != nil {
+	t.gateway, err = startGateway(ctx, t.o, t.dir, false)
+	if err != nil {
 		return err
 	}
 	defer t.gateway.close()

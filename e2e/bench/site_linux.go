@@ -137,7 +137,8 @@ func (s *site) addData(ctx context.Context) error {
 		return err
 	}
 	digest := sha256.New()
-	if s.data.size, err = io.Copy(digest, f); err != nil {
+	s.data.size, err = io.Copy(digest, f)
+	if err != nil {
 		return err
 	}
 	_, err = f.Write(digest.Sum(nil))

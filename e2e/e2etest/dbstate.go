@@ -68,7 +68,8 @@ func parseState(t *testing.T, data []byte) *DBState {
 		t.Fatal(err)
 	}
 	s := &DBState{DB: db}
-	if s.Report, err = db.Inspect(t.Context()); err != nil {
+	s.Report, err = db.Inspect(t.Context())
+	if err != nil {
 		t.Fatal(err)
 	}
 	err = db.ForEach(t.Context(), dbfile.BucketKey, nil, func(key, value []byte) error {

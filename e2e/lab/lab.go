@@ -50,7 +50,8 @@ func Start(ctx context.Context, bin string, v Version) (*Lab, error) {
 		l.nodes = append(l.nodes, &Node{host: h, lab: l})
 	}
 	var err error
-	if l.images, err = findImages(bin, v); err != nil {
+	l.images, err = findImages(bin, v)
+	if err != nil {
 		return nil, err
 	}
 	// While this lock is held, no other lab fills the cache, or takes the new directory for an abandoned one.
@@ -70,13 +71,15 @@ func Start(ctx context.Context, bin string, v Version) (*Lab, error) {
 }
 
 func (l *Lab) open() (err error) {
-	if l.dir, err = os.MkdirTemp(home, labPrefix); err != nil {
+	l.dir, err = os.MkdirTemp(home, labPrefix)
+	if err != nil {
 		return err
 	}
 	if err := l.fillDirectory(); err != nil {
 		return err
 	}
-	if l.cgroups, err = planCgroups(l.dir); err != nil {
+	l.cgroups, err = planCgroups(l.dir)
+	if err != nil {
 		return err
 	}
 	if err := l.startKeeper(); err != nil {
@@ -118,7 +121,8 @@ func (l *Lab) startKeeper() error {
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a signal to the owner's process group must not reach it
 	var err error
-	if l.lifeline, err = cmd.StdinPipe(); err != nil {
+	l.lifeline, err = cmd.StdinPipe()
+	if err != nil {
 		return err
 	}
 	l.switchPID, err = startPart(cmd, filepath.Join(l.dir, "keeper.log"))

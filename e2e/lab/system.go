@@ -17,8 +17,8 @@ const (
 	unitDir    = "/etc/systemd/system"
 )
 
-// ofTheMachine are the files that a node must not inherit.
-var ofTheMachine = []string{
+// machineFiles are the files of the machine that a node must not inherit.
+var machineFiles = []string{
 	unitDir + "/*", "/etc/fstab", "/etc/kubernetes", "/etc/etcdha", "/etc/cni", "/etc/containerd", "/etc/ssh/ssh_host_*",
 	"/etc/profile.d/*", "/etc/environment", "/.dockerenv",
 }
@@ -74,7 +74,7 @@ func (b boot) newSystem(h host) (system, error) {
 // install changes the root file system, which must be the node's.
 func (s system) install() error {
 	var errs []error
-	for _, pattern := range ofTheMachine {
+	for _, pattern := range machineFiles {
 		names, _ := filepath.Glob(pattern) // the patterns are valid
 		for _, name := range names {
 			errs = append(errs, os.RemoveAll(name))
