@@ -19,6 +19,7 @@ func cmdEndless(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 || len(args) > 2 {
 		ts.Fatalf("usage: endless ADDRESS [ENDPOINT]")
 	}
+
 	l, err := net.Listen("tcp", args[0])
 	ts.Check(err)
 	if len(args) == 1 {
@@ -29,6 +30,7 @@ func cmdEndless(ts *testscript.TestScript, neg bool, args []string) {
 		go func() { _ = server.Serve(l) }()
 		return
 	}
+
 	conn, err := grpc.NewClient(args[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	ts.Check(err)
 	server := grpc.NewServer(grpc.ForceServerCodec(undecoded{}), grpc.UnknownServiceHandler(endlessSnapshot(conn)))

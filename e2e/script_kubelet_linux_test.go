@@ -38,6 +38,7 @@ func cmdKubelet(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: kubelet FILE")
 	}
+
 	var pod etcdPod
 	ts.Check(yaml.Unmarshal([]byte(ts.ReadFile(args[0])), &pod))
 	c := pod.Spec.Containers[0]
@@ -46,12 +47,14 @@ func cmdKubelet(ts *testscript.TestScript, neg bool, args []string) {
 	if _, version, _ := strings.Cut(c.Image, ":"); !strings.HasPrefix(ts.ReadFile("stdout"), "etcd Version: "+strings.TrimPrefix(version, "v")+"\n") {
 		ts.Fatalf("the image is %s, and PATH has\n%s", c.Image, ts.ReadFile("stdout"))
 	}
+
 	for i, word := range c.Command {
 		c.Command[i] = strings.ReplaceAll(word, "$$(", "$(") // it stands for what is not expanded
 	}
 	log, err := os.Create(ts.MkAbs(args[0] + ".log"))
 	ts.Check(err)
 	defer log.Close()
+
 	cmd := exec.Command("env", append([]string{path}, c.Command...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	ts.Check(cmd.Start())
@@ -59,6 +62,7 @@ func cmdKubelet(ts *testscript.TestScript, neg bool, args []string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
+
 	for name, p := range map[string]*probe{"startup": c.StartupProbe, "liveness": c.LivenessProbe, "readiness": c.ReadinessProbe} {
 		if p == nil {
 			continue

@@ -34,14 +34,17 @@ func cmdThreeWays(ts *testscript.TestScript, neg bool, args []string) {
 	if stops {
 		args = args[1:]
 	}
+
 	if neg || len(args) < 3 {
 		ts.Fatalf("usage: threeways [-before LINE] [-stop] PATTERN etcdha ARG...")
 	}
+
 	pattern, command := regexp.MustCompile("(?m)"+args[0]), args[1:]
 	var stopAt *regexp.Regexp
 	if stops {
 		stopAt = pattern
 	}
+
 	for _, way := range [][]string{nil, {"--config=" + defaultConfig}, {typedFlag(ts, command)}} {
 		ts.Check(ts.Exec("sh", "-ec", before))
 		dir, err := os.MkdirTemp(ts.Getenv("TMPDIR"), "way")
@@ -76,6 +79,7 @@ func typedFlag(ts *testscript.TestScript, command []string) string {
 func inNewShell(ts *testscript.TestScript, dir string, stopAt *regexp.Regexp, command ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, "env", command...)
 	cmd.Dir, cmd.Env = dir, []string{"PATH=" + ts.Getenv("PATH"), "TMPDIR=" + ts.Getenv("TMPDIR"), "AWS_EC2_METADATA_DISABLED=true"}
 	cmd.Env = append(cmd.Env, "GOGC="+ts.Getenv("GOGC"))
@@ -83,6 +87,7 @@ func inNewShell(ts *testscript.TestScript, dir string, stopAt *regexp.Regexp, co
 	ts.Check(err)
 	cmd.Stderr = cmd.Stdout
 	ts.Check(cmd.Start())
+
 	var out strings.Builder
 	for lines := bufio.NewReader(pipe); err == nil; {
 		var line string
@@ -93,6 +98,7 @@ func inNewShell(ts *testscript.TestScript, dir string, stopAt *regexp.Regexp, co
 			stopAt = nil
 		}
 	}
+
 	if err := cmd.Wait(); err != nil {
 		ts.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, &out)
 	}

@@ -121,6 +121,7 @@ func cmdCluster(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(err)
 		members = n
 	}
+
 	dir := ts.MkAbs("etcd")
 	ts.Check(os.MkdirAll(dir, 0o700))
 	c, err := e2etest.NewCluster(context.Background(), dir, "37", members, e2etest.AmpleQuota)
@@ -128,6 +129,7 @@ func cmdCluster(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Defer(func() { _ = c.Close() })
 	}
 	ts.Check(err)
+
 	config := c.Config()
 	for _, prefix := range []string{"ETCDHA_", "ETCDCTL_"} {
 		ts.Setenv(prefix+"ENDPOINTS", strings.Join(config.Endpoints, ","))

@@ -134,6 +134,7 @@ func changeInBackground(t *testing.T, c *e2etest.Cluster) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
+
 	go func() {
 		defer close(ended)
 		for i := 0; ctx.Err() == nil; i++ {
@@ -147,6 +148,7 @@ func changeInBackground(t *testing.T, c *e2etest.Cluster) (stop func()) {
 			}
 		}
 	}()
+
 	return func() {
 		cancel()
 		<-ended
@@ -164,6 +166,7 @@ func sameHistory(t *testing.T, earlier, later string) {
 			t.Errorf("bucket %s of the earlier snapshot is empty", name)
 		}
 	}
+
 	last := ""
 	for key := range a["key"] {
 		last = max(last, key)
@@ -211,6 +214,7 @@ func contentOf(t *testing.T, file string) content {
 		t.Fatal(err)
 	}
 	defer db.Close()
+
 	all := make(content)
 	err = db.View(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {

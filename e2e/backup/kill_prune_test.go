@@ -29,9 +29,11 @@ func TestKilledPrune_long(t *testing.T) {
 	template := filepath.Join(t.TempDir(), "template")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+template)...)
 	multiply(t, filepath.Dir(e2etest.OnlyFile(t, template, "manifest.json")))
+
 	server := e2etest.StartS3(t)
 	server.MakeBucket(t, "prunes")
 	azurite := e2etest.StartAzurite(t)
+
 	for _, kind := range []struct {
 		name string
 		full func(t *testing.T, n int) e2etest.Place // a store with all backups
@@ -78,6 +80,7 @@ func (k *killer) killPrune(p e2etest.Place, prune []string, newest string) {
 	killed := k.killed(prune)
 	objects := p.Objects(k.t)
 	now := e2etest.BackupIDs(k.t, p.URL)
+
 	if killed {
 		k.phases[removed(objects, len(now))]++
 	}
@@ -89,6 +92,7 @@ func (k *killer) killPrune(p e2etest.Place, prune []string, newest string) {
 			k.t.Fatalf("backup %s is listed without its data", id)
 		}
 	}
+
 	e2etest.MustEtcdha(k.t, prune...)
 	if now := e2etest.BackupIDs(k.t, p.URL); len(now) != 1 || now[0] != newest {
 		k.t.Fatalf("the prune after a killed one leaves %v", now)
@@ -122,6 +126,7 @@ func multiply(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for day := 1; day < oldBackups; day++ {
 		at := time.Date(2020, 1, day, 12, 0, 0, 0, time.UTC)
 		copyID := at.Format("20060102T150405Z") + id[len("20060102T150405Z"):]
@@ -166,6 +171,7 @@ func sweep(t *testing.T, p e2etest.Place) {
 			}
 		}
 	}
+
 	e2etest.MustEtcdha(t, "snapshot", "prune", "--keep-last=1000", "--apply", "--store="+p.URL)
 	objects := p.Objects(t)
 	for _, name := range objects {

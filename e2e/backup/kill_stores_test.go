@@ -26,6 +26,7 @@ func TestKilledSave_long(t *testing.T) {
 	server := e2etest.StartS3(t)
 	server.MakeBucket(t, "saves")
 	file := filepath.Join(t.TempDir(), "snapshot.db")
+
 	for _, p := range []struct {
 		e2etest.Place
 		name string
@@ -77,8 +78,10 @@ func TestKilledCopy_long(t *testing.T) {
 	server.MakeBucket(t, "copies")
 	dir, bucket := e2etest.DirPlace(t.TempDir()), e2etest.S3Place(server, "copies", "source")
 	azurite := e2etest.StartAzurite(t)
+
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+dir.URL, "--store="+bucket.URL)...)
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+dir.URL, "--store="+bucket.URL)...)
+
 	for _, way := range []struct {
 		name string
 		from e2etest.Place
@@ -134,10 +137,12 @@ func TestInterruptedSave_long(t *testing.T) {
 	places := []e2etest.Place{e2etest.DirPlace(filepath.Join(t.TempDir(), "store")), e2etest.S3Place(server, "interrupted", "x"), blobs}
 	file := filepath.Join(t.TempDir(), "snapshot.db")
 	save := e2etest.With(c.Flags(), "snapshot", "save", file, "--store="+places[0].URL, "--store="+places[1].URL, "--store="+places[2].URL)
+
 	k := newKiller(t, 4)
 	k.undisturbed(save)
 	k.signal = os.Interrupt
 	older := make([][]string, len(places))
+
 	for k.kills < *kills {
 		k.killed(save)
 		for i, p := range places {
@@ -150,5 +155,6 @@ func TestInterruptedSave_long(t *testing.T) {
 			t.Fatalf("beside FILE: %v, %v", beside, err)
 		}
 	}
+
 	k.report()
 }

@@ -77,6 +77,7 @@ func (k *killer) killed(args []string) bool {
 	}
 	moment := k.moments[0]
 	k.moments = k.moments[1:]
+
 	cmd := k.command(args)
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -84,6 +85,7 @@ func (k *killer) killed(args []string) bool {
 	if err := cmd.Start(); err != nil {
 		k.t.Fatal(err)
 	}
+
 	timer := time.AfterFunc(time.Duration(moment*float64(k.whole)), func() { _ = cmd.Process.Signal(k.signal) })
 	defer timer.Stop()
 	err := cmd.Wait()
@@ -91,6 +93,7 @@ func (k *killer) killed(args []string) bool {
 		k.whole = min(k.whole, time.Since(start)) // the first run may have been beside others
 		return false
 	}
+
 	code := cmd.ProcessState.ExitCode()
 	killed, interrupted := code == -1, k.signal != os.Kill && code == 130
 	if !killed && !interrupted {

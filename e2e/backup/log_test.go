@@ -156,12 +156,14 @@ func TestLogOverMidnight(t *testing.T) {
 		e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", file)...)
 		return e2etest.MustEtcdha(t, "snapshot", "log", file)
 	}
+
 	c.renewed(0)
 	c.creates("evening")
 	c.renewed(2)
 	if out := log(); !strings.Contains(out, "\n2026-11-20 23:57:00 ±60s  ") {
 		t.Errorf("before midnight:\n%s", out)
 	}
+
 	c.creates("midnight")
 	c.renewed(6)
 	if out := log(); !strings.Contains(out, "\n2026-11-20 23:57:00 ±60s  ") || !strings.Contains(out, "\n2026-11-21 00:00:00 ±120s  ") {

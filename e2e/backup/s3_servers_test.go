@@ -77,6 +77,7 @@ func TestAnotherAnswerIsNoEmptyStore(t *testing.T) {
 	empty := `<ListBucketResult><Name>backups</Name><KeyCount>0</KeyCount><IsTruncated>false</IsTruncated></ListBucketResult>`
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, empty) }))
 	defer elsewhere.Close()
+
 	for want, handler := range map[string]http.HandlerFunc{
 		"it is not a listing of bucket backups": func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "<ListAllMyBucketsResult><Buckets><Bucket><Name>backups</Name></Bucket></Buckets></ListAllMyBucketsResult>")

@@ -130,10 +130,12 @@ func TestCredentialsAreNotShown_long(t *testing.T) {
 	server.MakeBucket(t, "shown")
 	store := server.URL("shown", "x").String()
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+store)...)
+
 	const wrong = "wrong-and-still-a-secret"
 	azurite := e2etest.StartAzurite(t)
 	wrongSAS := []string{"AZURE_STORAGE_KEY=", "AZURE_STORAGE_SAS_TOKEN=sv=2025-11-05&sr=c&sp=rl&sig=" + wrong}
 	wrongSecret := []string{"AZURE_STORAGE_KEY=", "AZURE_CLIENT_SECRET=" + wrong, "AZURE_AUTHORITY_HOST=" + azblobtest.StartEntra(t, azurite.CA).URL}
+
 	for _, trouble := range []struct {
 		name, store string
 		env         []string
@@ -187,6 +189,7 @@ func TestCredentialsAreNotInTheProcessList(t *testing.T) {
 	server.MakeBucket(t, "listed")
 	proxy := server.NewProxy(t)
 	proxy.Plan(s3test.Fault{Kind: s3test.Stall, Times: -1})
+
 	cmd := exec.CommandContext(t.Context(), e2etest.Tool("etcdha"), "snapshot", "list", "--store="+proxy.URL("listed", "x").String())
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -196,6 +199,7 @@ func TestCredentialsAreNotInTheProcessList(t *testing.T) {
 		n := len(proxy.Requests())
 		return wait.That(n > 0, "the proxy has got %d requests from process %d", n, cmd.Process.Pid)
 	})
+
 	line, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(cmd.Process.Pid), "cmdline"))
 	if err != nil || !strings.Contains(string(line), "s3://listed") {
 		t.Fatalf("arguments are %q: %v", line, err)

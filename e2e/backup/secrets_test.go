@@ -26,6 +26,7 @@ func TestPasswordsAreNotShown(t *testing.T) {
 	const secret = "correct-horse-battery"
 	// A server that never answers holds the process where it can be looked at.
 	address := e2etest.SilentServer(t)
+
 	for _, args := range [][]string{
 		{"--user=root:" + secret}, {"--user", "root:" + secret}, {"--user=root", "--password=" + secret}, {"--user=root", "--password", secret},
 	} {

@@ -133,6 +133,7 @@ func (s initializedStore) readJobRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	catalog := &snapshot.Catalog{Store: store, Cluster: "default"}
+
 	for job, runs := range map[string]int{"snapshot": 2, "rehearse": 2, "verify-sample": 1, "verify": 1, "prune": 1} {
 		listed, err := catalog.JobRecords(t.Context(), job)
 		if err != nil || len(listed) != runs {

@@ -122,10 +122,12 @@ func serveWholeLog(t *testing.T, firstBackup string, source []string) {
 	if got := e2etest.AllKeys(t, client); !maps.Equal(got, want) {
 		t.Errorf("the member has %q, and the cluster had %q", got, want)
 	}
+
 	live := e2etest.HashAt(t, client, 0)
 	if got, want := (hashKV{int64(live.Hash), live.HashRevision, live.CompactRevision}), capturedMoments[len(capturedMoments)-1].hashKV; got != want {
 		t.Errorf("the member has %+v, and the cluster had %+v", got, want)
 	}
+
 	const kept = 0x64f3a2b26c99a453 // the other lease was revoked
 	leases, err := client.Leases(t.Context())
 	if err != nil {
@@ -134,6 +136,7 @@ func serveWholeLog(t *testing.T, firstBackup string, source []string) {
 	if !slices.Equal(leases.Leases, []clientv3.LeaseStatus{{ID: kept}}) {
 		t.Fatalf("the leases are %x, expected only %x", leases.Leases, int64(kept))
 	}
+
 	lease, err := client.TimeToLive(t.Context(), kept, clientv3.WithAttachedKeys())
 	if err != nil {
 		t.Fatal(err)

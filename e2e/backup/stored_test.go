@@ -115,10 +115,12 @@ clusters:
   keep: {last: 5}
   jobs: {snapshot: {schedule: "@yearly"}, verify: {schedule: "@yearly"}, rehearse: {schedule: "@yearly"}, prune: {schedule: "@yearly"}, defrag: {schedule: "@yearly"}}
 `, socket, store))
+
 	wait.Until(t, "the daemon answers", func(context.Context) error {
 		_, err := os.Stat(socket)
 		return err
 	})
+
 	for _, job := range []string{"snapshot", "verify", "rehearse", "prune", "defrag"} {
 		wait.Until(t, "the last run of "+job+" is known", func(context.Context) error {
 			return e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"), `etcdha_job_last_run_successful{cluster="production",job_name="`+job+`"} 1`)

@@ -138,6 +138,7 @@ func (s *suspended) readsDB(t *testing.T) bool {
 		}
 		return nil
 	})
+
 	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return false
@@ -179,6 +180,7 @@ func snapshotRequests(t *testing.T, c *e2etest.Cluster) map[string]int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}}
 	response, err := client.Get(c.Members[0].ClientURL + "/metrics")
 	if err != nil {
@@ -189,6 +191,7 @@ func snapshotRequests(t *testing.T, c *e2etest.Cluster) map[string]int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	requests := make(map[string]int)
 	for _, m := range snapshotMetric.FindAllStringSubmatch(string(metrics), -1) {
 		n, _ := strconv.Atoi(m[3]) // digits

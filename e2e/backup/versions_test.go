@@ -52,6 +52,7 @@ func provenByMembers(t *testing.T, c *e2etest.Cluster, store string) {
 	if n := strings.Count(out, "ok    live"); n != 3 {
 		t.Errorf("%d members agree, expected 3:\n%s", n, out)
 	}
+
 	// And once more without us: what the member says of that revision.
 	var m struct {
 		HashKV struct {
@@ -60,6 +61,7 @@ func provenByMembers(t *testing.T, c *e2etest.Cluster, store string) {
 		}
 	}
 	e2etest.ReadJSON(t, e2etest.OnlyFile(t, store, "manifest.json"), &m)
+
 	resp, err := pb.NewMaintenanceClient(c.Client.ActiveConnection()).HashKV(t.Context(), &pb.HashKVRequest{Revision: m.HashKV.Revision})
 	if err != nil {
 		t.Fatal(err)
@@ -75,6 +77,7 @@ func sameStatusAsEtcdutl(t *testing.T, c *e2etest.Cluster, store string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "plain.db")
 	e2etest.MustEtcdha(t, "snapshot", "get", "latest", file, "--store", store)
+
 	var ours, theirs map[string]any
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, "snapshot", "status", file, "-w", "json"), &ours)
 	e2etest.Unmarshal(t, e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json"), &theirs)
@@ -86,12 +89,14 @@ func sameStatusAsEtcdutl(t *testing.T, c *e2etest.Cluster, store string) {
 			t.Errorf("status: %s is %v, etcdutl says %v", field, ours[field], want)
 		}
 	}
+
 	for _, form := range []string{"simple", "table"} {
 		stock := e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", form)
 		if got := e2etest.MustEtcdha(t, "snapshot", "status", file, "-w", form); !strings.HasPrefix(got, stock) {
 			t.Errorf("status in the form %s does not begin as etcdutl's:\n%s\n%s", form, got, stock)
 		}
 	}
+
 	text := e2etest.MustEtcdha(t, "snapshot", "status", file)
 	for _, want := range []string{`authentication +on`, `leases +[12]`, `member +m1 [0-9a-f]+ https`, `encrypted \(aescbc:v1:key1\)`, `JSON`} {
 		if !regexp.MustCompile(want).MatchString(text) {

@@ -45,6 +45,7 @@ func (t *tools) turn(ctx context.Context, rate int, captured bool) (used usage, 
 		return used, fmt.Errorf("start member: %w", err)
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
+
 	var c *capture
 	if captured {
 		if c, err = t.startCapture(ctx, m); err != nil {
@@ -56,11 +57,13 @@ func (t *tools) turn(ctx context.Context, rate int, captured bool) (used usage, 
 			err = errors.Join(err, stopErr)
 		}()
 	}
+
 	before := m.cpu()
 	puts, err := m.offer(ctx, rate, t.o.turn)
 	if err != nil {
 		return used, err
 	}
+
 	used = usage{wall: t.o.turn, load: summarize(puts)}
 	if captured {
 		used.load.lags, err = c.lags(ctx, puts)
@@ -84,11 +87,13 @@ func (t *tools) startCapture(ctx context.Context, m *member) (*capture, error) {
 	if err := os.Mkdir(store, 0o700); err != nil {
 		return nil, err
 	}
+
 	command := append([]string{t.etcdha, "snapshot", "capture", "--store", store, "--encrypt-to", t.recipient}, m.connectionFlags()...)
 	r, err := pipeline{command}.start(ctx, environment(t.dir))
 	if err != nil {
 		return nil, err
 	}
+
 	done, peak := make(chan struct{}), make(chan int64)
 	go func() { peak <- watchMemory(r.pids(), done) }()
 	c := &capture{arrivals: watchArrivals(store, done), pid: r.pids()[0], stop: func() (int64, error) {
@@ -96,6 +101,7 @@ func (t *tools) startCapture(ctx context.Context, m *member) (*capture, error) {
 		close(done)
 		return <-peak, err
 	}}
+
 	if _, err := c.of(ctx, 0); err != nil {
 		_, stopErr := c.stop()
 		return nil, errors.Join(err, stopErr)

@@ -46,6 +46,7 @@ func writeLog(ctx context.Context, store storage.Store, b *snapshot.Backup, segm
 	log := changelog.Log{Store: store, Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage}
 	w := &workload{backupHash: b.HashKV.Hash, now: b.Finished, revision: b.Revision, compactAt: b.Revision, newest: map[string]*mvccpb.KeyValue{}}
 	var end changelog.Header
+
 	for n := 1; n <= segments; n++ {
 		s, err := w.segment()
 		if err == nil && n%segmentsPerHash == 0 {

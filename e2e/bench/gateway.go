@@ -53,6 +53,7 @@ func startGateway(ctx context.Context, o *options, dir string, canLock bool) (*g
 		accessKey: "AK" + rand.Text()[:18],
 		secretKey: rand.Text() + rand.Text(),
 	}
+
 	if err := writeCertificate(g.caFile, g.keyFile); err != nil {
 		return nil, err
 	}
@@ -60,6 +61,7 @@ func startGateway(ctx context.Context, o *options, dir string, canLock bool) (*g
 	if err := errors.Join(os.Mkdir(g.dir, 0o700), os.Mkdir(versions, 0o700)); err != nil {
 		return nil, err
 	}
+
 	ports, release, err := throwaway.FreePorts(1)
 	if err != nil {
 		return nil, err
@@ -67,6 +69,7 @@ func startGateway(ctx context.Context, o *options, dir string, canLock bool) (*g
 	defer release() // when the server listens
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
 	g.endpoint = "https://" + address
+
 	logFile := filepath.Join(dir, "s3.log")
 	command := []string{filepath.Join(o.bin, "versitygw"), "--port", address, "--cert", g.caFile, "--key", g.keyFile}
 	if canLock {
@@ -75,6 +78,7 @@ func startGateway(ctx context.Context, o *options, dir string, canLock bool) (*g
 	if err := g.start(logFile, append(command, g.dir)...); err != nil {
 		return nil, fmt.Errorf("start versitygw: %w", err)
 	}
+
 	if err := g.makeBucket(ctx, address, canLock); err != nil {
 		g.close()
 		printed, _ := os.ReadFile(logFile)
@@ -102,6 +106,7 @@ func (g *gateway) makeBucket(ctx context.Context, address string, canLock bool) 
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err == nil {
@@ -114,6 +119,7 @@ func (g *gateway) makeBucket(ctx context.Context, address string, canLock bool) 
 		case <-tick.C:
 		}
 	}
+
 	transport, _, err := g.transport()
 	if err != nil {
 		return err
@@ -172,6 +178,7 @@ func writeCertificate(certFile, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	now := time.Now()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1),
@@ -183,6 +190,7 @@ func writeCertificate(certFile, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return err

@@ -43,11 +43,13 @@ func (t *tools) withInstallation(ctx context.Context, isLocked bool, ages []time
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	g, err := startGateway(ctx, t.o, dir, isLocked)
 	if err != nil {
 		return err
 	}
 	defer g.close()
+
 	in := &installation{tools: t, file: filepath.Join(dir, "config.yaml")}
 	in.meter, err = startMeter(g)
 	if err != nil {
@@ -59,6 +61,7 @@ func (t *tools) withInstallation(ctx context.Context, isLocked bool, ages []time
 		return err
 	}
 	defer func() { err = errors.Join(err, in.member.close()) }()
+
 	if err := in.initialize(ctx, *g, isLocked); err != nil {
 		return err
 	}
@@ -97,6 +100,7 @@ func (in *installation) addBackups(ctx context.Context, ages []time.Duration) er
 	if err != nil {
 		return err
 	}
+
 	dir := path.Join(in.cluster.Name, first.Cluster.Lineage, "snapshots")
 	stored, err := store.Open(ctx, path.Join(dir, first.ID, first.Stored.Name))
 	if err != nil {
@@ -107,6 +111,7 @@ func (in *installation) addBackups(ctx context.Context, ages []time.Duration) er
 	if err != nil {
 		return err
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i, age := range ages {
@@ -174,6 +179,7 @@ func (in *installation) capture(ctx context.Context, w *jobs.Worker, segments in
 	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
 	var complete atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
+
 	group.Go(func() error {
 		return w.Capture(ctx, cronjobs.CaptureRun{
 			Store: in.cluster.Capture[0], MayAct: func() error { return nil },
@@ -181,6 +187,7 @@ func (in *installation) capture(ctx context.Context, w *jobs.Worker, segments in
 			Report: func(at time.Time, _, _ error) { complete.Store(at.UnixMicro()) },
 		})
 	})
+
 	change := make([]byte, changesPerDay/int(day/in.cluster.CaptureInterval))
 	var err error
 	for n := 0; n < segments && err == nil; n++ {
@@ -191,6 +198,7 @@ func (in *installation) capture(ctx context.Context, w *jobs.Worker, segments in
 			time.Sleep(time.Millisecond)
 		}
 	}
+
 	stop()
 	if ended := group.Wait(); err != nil {
 		return errors.Join(err, ended)

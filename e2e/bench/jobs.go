@@ -67,6 +67,7 @@ func newTools(o *options, dir string) (*tools, error) {
 	if err := os.WriteFile(identityFile, []byte(identity.String()), 0o600); err != nil {
 		return nil, err
 	}
+
 	return &tools{
 		o:         o,
 		etcdha:    filepath.Join(o.bin, "etcdha"),

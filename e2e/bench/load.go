@@ -34,6 +34,7 @@ func (m *member) offer(ctx context.Context, rate int, while time.Duration) ([]pu
 	done := make([][]put, writers)
 	var next atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
+
 	start := time.Now()
 	for w := range done {
 		group.Go(func() error {
@@ -52,6 +53,7 @@ func (m *member) offer(ctx context.Context, rate int, while time.Duration) ([]pu
 			}
 		})
 	}
+
 	err := group.Wait()
 	return slices.Concat(done...), err
 }

@@ -41,6 +41,7 @@ func run() int {
 	case isPart:
 		return 0
 	}
+
 	o, err := parseFlags(os.Args[1:])
 	if errors.Is(err, flag.ErrHelp) {
 		return 0
@@ -48,9 +49,11 @@ func run() int {
 	if err != nil {
 		return exitUsage // the flag package has printed the reason
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+
 	err = bench(ctx, o)
 	switch {
 	case err == nil:
@@ -93,9 +96,11 @@ func parseFlags(args []string) (*options, error) {
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
 	flags.StringVar(&o.baseline, "baseline", "", "another build of etcdha, with which the part free-pages compares this one")
+
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
+
 	o.usual.keys, o.large.keys = *keys, *keys
 	o.small = shape{keys: *keys / 4, valueSize: o.usual.valueSize}
 	err := o.check(flags.Args())
@@ -118,6 +123,7 @@ func (o *options) check(rest []string) (err error) {
 	case !slices.ContainsFunc(parts, o.wants):
 		return fmt.Errorf("unknown part %q", o.only)
 	}
+
 	o.dir, err = filepath.Abs(o.dir)
 	if err != nil {
 		return err
@@ -167,6 +173,7 @@ func bench(ctx context.Context, o *options) (err error) {
 	if o.only == "" && !o.canRunLab {
 		o.progress("skipped: %v", errNoLab)
 	}
+
 	throwaway.Sweep(o.dir)
 	largest := o.usual.estimate()
 	if o.wants(backupPart) {
@@ -175,6 +182,7 @@ func bench(ctx context.Context, o *options) (err error) {
 	if err := diskspace.Check(ctx, o.dir, copies*largest, "-dir names another directory, with more room"); err != nil {
 		return err
 	}
+
 	dir, err := throwaway.NewDir(o.dir)
 	if err != nil {
 		return err
@@ -184,12 +192,14 @@ func bench(ctx context.Context, o *options) (err error) {
 	if err != nil {
 		return err
 	}
+
 	var tables bytes.Buffer // printed together, after the progress
 	for _, p := range parts {
 		if err == nil && o.wants(p) {
 			err = p.measure(t, ctx, &tables)
 		}
 	}
+
 	if tables.Len() > 0 {
 		fmt.Printf("\n%s\n%s", machine(o), &tables)
 	}

@@ -78,6 +78,7 @@ func watchMemory(pids []int, done <-chan struct{}) (peak int64) {
 		defer status.Close()
 		files = append(files, status)
 	}
+
 	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
 	buf := make([]byte, 8<<10)

@@ -26,6 +26,7 @@ func TestMemoryIsSummed(t *testing.T) {
 		}
 		pids = append(pids, cmd.Process.Pid)
 	}
+
 	done := make(chan struct{})
 	close(done)
 	if peak := watchMemory(pids, done); peak < 3*each || peak > 4*each {

@@ -49,12 +49,14 @@ func (m *member) start(ctx context.Context, o *options, s shape) (err error) {
 	if err := s.write(ctx, db); err != nil {
 		return err
 	}
+
 	if err := m.restore(ctx, db); err != nil {
 		return err
 	}
 	if err := os.Remove(db); err != nil {
 		return err
 	}
+
 	o.progress("starting etcd")
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // it reads the whole db
 	defer cancel()

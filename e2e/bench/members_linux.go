@@ -35,10 +35,12 @@ func (t *tools) measureMembers(ctx context.Context, w io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
+
 	s := &site{tools: t, lab: l}
 	if err := inOrder(ctx, s.startStore, s.startFirst, s.logIn); err != nil {
 		return err
 	}
+
 	rounds := t.o.newRounds()
 	for i, r := range rounds {
 		t.o.progress("round %d", i+1)
@@ -53,6 +55,7 @@ func (t *tools) measureMembers(ctx context.Context, w io.Writer) (err error) {
 			return err
 		}
 	}
+
 	printMembers(w, rounds)
 	return nil
 }
@@ -78,12 +81,14 @@ func (s *site) leaveOnlyFirst(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for _, n := range s.nodes[1:] {
 		if err := n.Destroy(); err != nil {
 			return err
 		}
 	}
 	s.nodes = s.nodes[:1]
+
 	for _, name := range []string{"cp2", "cp3"} {
 		n, err := s.boot(ctx, name)
 		if err != nil {
@@ -144,6 +149,7 @@ func (s *site) startWriters(ctx context.Context) (stop func() time.Duration, _ e
 		return nil, err
 	}
 	tlsConfig.NextProtos = nil
+
 	ctx, cancel := context.WithCancel(ctx)
 	var writing sync.WaitGroup
 	var longest [4]time.Duration
@@ -160,6 +166,7 @@ func (s *site) startWriters(ctx context.Context) (stop func() time.Duration, _ e
 			}
 		})
 	}
+
 	return func() time.Duration {
 		cancel()
 		writing.Wait()

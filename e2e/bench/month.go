@@ -121,9 +121,11 @@ func (m *month) countMinute(ctx context.Context, active, passive *jobs.Worker, n
 			asked = append(asked, j.Name)
 		}
 	}
+
 	m.meter.take()
 	err = errors.Join(err, observe(ctx, active))
 	m.add(watching, m.meter.take(), daysOfAMonth)
+
 	for _, name := range asked {
 		_, lastErr := passive.Last(ctx, name)
 		err = errors.Join(err, lastErr)

@@ -42,11 +42,13 @@ func (t *tools) measureOutage(ctx context.Context, w io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
+
 	s := &site{tools: t, lab: l, data: t.o.usual}
 	s.data.keys, s.data.group = s.data.keys*2/3, unservedGroup // 1 GiB by default
 	if err := s.setUp(ctx); err != nil {
 		return err
 	}
+
 	rounds := t.o.newRounds()
 	for i, r := range rounds {
 		t.o.progress("round %d", i+1)
@@ -56,6 +58,7 @@ func (t *tools) measureOutage(ctx context.Context, w io.Writer) (err error) {
 			}
 		}
 	}
+
 	printOutage(w, s.data, rounds)
 	return nil
 }
@@ -91,6 +94,7 @@ func (s *site) limit(ctx context.Context, r round) error {
 	if err := runOn(ctx, first, onAll+"stop; "+onAll+"retry curl -fs "+kubeletHealth); err != nil {
 		return err
 	}
+
 	restore := fmt.Sprintf("etcdha restore latest --identity=/share/key.txt --kubernetes --apiserver-stopped --data-dir=/var/lib/etcd "+
 		"--name=%s --initial-cluster=%[1]s=%s --initial-advertise-peer-urls=%[2]s", first.Name, "https://"+first.Address+":2380")
 	if err := s.clock(ctx, r, limitRestore, s.onFirst(restore)); err != nil {
@@ -102,6 +106,7 @@ func (s *site) limit(ctx context.Context, r round) error {
 	if err := s.clock(ctx, r, limitAPI, s.onFirst(stock+"put_back kube-apiserver"), s.awaitAPI); err != nil {
 		return err
 	}
+
 	r[byLimit] = r[limitRestore].then(r[limitEtcd]).then(r[limitAPI])
 	return s.checkData(ctx, s.nodes[:1])
 }
@@ -118,6 +123,7 @@ func (s *site) recover(ctx context.Context, r round) error {
 	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
 		return err
 	}
+
 	lines := newScreen(screen)
 	asks := func() bool { return s.showUntilQuestion(lines) }
 	began := time.Now()
@@ -125,6 +131,7 @@ func (s *site) recover(ctx context.Context, r round) error {
 		return errors.Join(errors.New("etcdha recover ended without a question"), cmd.Wait())
 	}
 	r[planning] = usage{wall: time.Since(began)}
+
 	return s.watch(ctx, r, byRecover, func(context.Context) error {
 		_, err := io.WriteString(keyboard, "yes\n")
 		if asks() {

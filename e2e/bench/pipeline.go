@@ -48,12 +48,14 @@ func connect(cmd *exec.Cmd, input *os.File, last bool) (output *os.File, err err
 	if last {
 		return nil, cmd.Start()
 	}
+
 	output, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
 	cmd.Stdout = w
+
 	if err := cmd.Start(); err != nil {
 		_ = output.Close() // nothing was written to it
 		return nil, err

@@ -98,6 +98,7 @@ func etcdctlOn(ctx context.Context, n *lab.Node, args string, result any) error 
 func (s *site) checkData(ctx context.Context, nodes []*lab.Node) error {
 	s.o.progress("checking the data")
 	last, prefix := nodes[len(nodes)-1], "/registry/"+s.data.group
+
 	var all listing
 	if err := etcdctlOn(ctx, last, "get --limit=1 --prefix "+prefix, &all); err != nil {
 		return err
@@ -105,9 +106,11 @@ func (s *site) checkData(ctx context.Context, nodes []*lab.Node) error {
 	if all.Count != s.data.keys {
 		return fmt.Errorf("%s has %d keys, expected %d", last.Name, all.Count, s.data.keys)
 	}
+
 	if err := s.checkValues(ctx, last, prefix+"pods/team-00"); err != nil {
 		return err
 	}
+
 	var hashes []struct{ HashKV struct{ Hash uint32 } }
 	if err := etcdctlOn(ctx, last, fmt.Sprint("endpoint hashkv --cluster --rev=", all.Header.Revision), &hashes); err != nil {
 		return err

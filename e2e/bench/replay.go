@@ -85,6 +85,7 @@ func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data s
 	if err := t.saveCompacted(ctx, data, dir); err != nil {
 		return nil, err
 	}
+
 	store, err := file.Open(ctx, &url.URL{Scheme: "file", Path: dir}, false)
 	if err != nil {
 		return nil, err
@@ -93,6 +94,7 @@ func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data s
 	if err != nil {
 		return nil, err
 	}
+
 	t.o.progress("writing a log with %d segments", segments)
 	log := new(memoryStore)
 	if err := writeLog(ctx, log, b, segments, sealing); err != nil {
@@ -101,6 +103,7 @@ func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data s
 	if err := log.copyTo(ctx, store); err != nil {
 		return nil, err
 	}
+
 	_, err = t.run(ctx, nil, job{steps: []pipeline{{{t.s5cmd, "cp", dir + "/", "s3://" + bucket + "/" + prefix + "/"}}}, env: g.env(), clear: []string{dir}})
 	return b, err
 }

@@ -76,15 +76,18 @@ func (t *tools) withMember(ctx context.Context, s *shape, f func(*member) error)
 	if err := os.RemoveAll(t.snapshot); err != nil {
 		return err
 	}
+
 	m, err := startMember(ctx, t.o, t.dir, *s)
 	if err != nil {
 		return fmt.Errorf("start member: %w", err)
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
+
 	t.o.progress("saving a snapshot") // which also reads the whole db into the cache
 	if _, err := measure(ctx, t.save(m, "host", t.snapshot)[0], environment(t.dir)); err != nil {
 		return err
 	}
+
 	fi, err := os.Stat(t.snapshot)
 	if err != nil {
 		return err
@@ -117,10 +120,12 @@ func (t *tools) run(ctx context.Context, m *member, j job) (used usage, err erro
 			err = errors.Join(err, os.RemoveAll(path))
 		}
 	}()
+
 	unix.Sync() // the job would otherwise wait for data of the one before it
 	if j.do != nil {
 		return j.do(ctx)
 	}
+
 	var w *writer
 	if j.besideWriter {
 		if w, err = m.startWriter(ctx); err != nil {
@@ -128,6 +133,7 @@ func (t *tools) run(ctx context.Context, m *member, j job) (used usage, err erro
 		}
 		defer w.stop()
 	}
+
 	before := m.cpu()
 	for _, step := range j.steps {
 		u, err := measure(ctx, step, append(environment(t.dir), j.env...))
@@ -137,6 +143,7 @@ func (t *tools) run(ctx context.Context, m *member, j job) (used usage, err erro
 		used = used.then(u)
 	}
 	used.member = m.cpu() - before
+
 	if w != nil {
 		used.lostPuts, used.slowest = w.lost(), time.Duration(w.slowest.Load())
 	}

@@ -92,17 +92,20 @@ func (t *tools) serve(ctx context.Context, m *member, c *cost) (err error) {
 	if err != nil {
 		return err
 	}
+
 	first, _ := filepath.Glob(filepath.Join(filepath.Dir(config), "store/*/*/snapshots/*/db*")) // the pattern is valid
 	info, err := os.Stat(strings.Join(first, ""))
 	if err != nil {
 		return err
 	}
 	c.backup = info.Size()
+
 	quiet := m.writeSteadily(ctx)
 	err = timer.Sleep(ctx, 5*t.o.turn)
 	if c.alone = quiet(); err != nil {
 		return err
 	}
+
 	stop := m.writeSteadily(ctx)
 	defer func() { c.slowest = stop() }()
 	capture, err := pipeline{{t.etcdha, "snapshot", "capture", "--config", config}}.start(ctx, environment(t.dir))
@@ -110,6 +113,7 @@ func (t *tools) serve(ctx context.Context, m *member, c *cost) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, capture.cmds[0].Process.Signal(os.Interrupt), capture.wait()) }()
+
 	for _, job := range serviceJobs {
 		t.o.progress("job %s", job)
 		if err := t.runJob(ctx, config, job, capture.pids()[0], c); err != nil {
@@ -125,12 +129,14 @@ func (t *tools) runJob(ctx context.Context, config, job string, capture int, c *
 	if err != nil {
 		return err
 	}
+
 	r, err := pipeline{{t.etcdha, "daemon", "--config", config, "--leader-elect=false", "--once", job}}.start(ctx, environment(t.dir))
 	if err != nil {
 		return err
 	}
 	pid, ended := r.pids()[0], make(chan error)
 	go func() { ended <- r.wait() }()
+
 	for {
 		select {
 		case err := <-ended:

@@ -129,6 +129,7 @@ func (s *site) addData(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
+
 	fi, err := f.Stat()
 	if err != nil {
 		return err
@@ -136,6 +137,7 @@ func (s *site) addData(ctx context.Context) error {
 	if err := errors.Join(f.Truncate(fi.Size()-sha256.Size), s.data.write(ctx, f.Name())); err != nil {
 		return err
 	}
+
 	digest := sha256.New()
 	s.data.size, err = io.Copy(digest, f)
 	if err != nil {

@@ -27,6 +27,7 @@ func (m *member) startWriter(ctx context.Context) (*writer, error) {
 		cancel()
 		<-ended
 	}
+
 	value := string(value(0, 0, 100))
 	go func() {
 		defer close(ended)
@@ -38,12 +39,14 @@ func (m *member) startWriter(ctx context.Context) (*writer, error) {
 			}
 		}
 	}()
+
 	select {
 	case <-ctx.Done():
 		w.stop()
 		return nil, ctx.Err()
 	case <-time.After(alone):
 	}
+
 	w.before, w.started = w.puts.Load(), time.Now()
 	w.slowest.Store(0)
 	w.rate = float64(w.before) / alone.Seconds()

@@ -187,6 +187,7 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	site := filepath.Join(t.TempDir(), "etcd")
 	follower := e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", site)...)
 	first := c.Put("/a", "the first")
+
 	has := func(name string, want bool) error {
 		var segments []string
 		for _, o := range server.Objects(t, "changes") {
@@ -197,6 +198,7 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 		found := slices.ContainsFunc(segments, func(segment string) bool { return strings.HasPrefix(segment, name) })
 		return wait.That(found == want, "the log has %q", segments)
 	}
+
 	for _, name := range []string{"000000000040", "000000000001-000000000064-"} {
 		wait.Until(t, name+" is in the log", func(context.Context) error {
 			c.Put("/a", "another one")
@@ -205,6 +207,7 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	}
 	wait.Until(t, "its parts are deleted", func(context.Context) error { return has("000000000064", false) })
 	standbyHas(t, site, c.PutStored("/a", "the last"))
+
 	if got := c.At(first).Value(t, "/a"); got != "the first" {
 		t.Errorf("revision %d has %q", first, got)
 	}

@@ -149,19 +149,23 @@ func TestAGapIsAHole(t *testing.T) {
 	c.Start()
 	before := c.Put("/a", "captured")
 	c.Stop()
+
 	lost := c.Put("/a", "lost")
 	compacted := c.Put("/a", "in the next backup")
 	if _, err := c.Client.Compact(t.Context(), compacted, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
+
 	kept := filepath.Join(t.TempDir(), "sa.key")
 	e2etest.WriteFile(t, kept, "a key")
 	c.SealFlags = e2etest.With(c.SealFlags, "--with-files", kept)
 	c.Start()
 	last := c.PutStored("/a", "captured again")
+
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "files", "latest")...), kept)
 	e2etest.ExpectAll(t, c.Process.Log(), fmt.Sprintf("the cluster compacted revisions %d to %d before they were captured", lost,
 		compacted))
+
 	p := c.Periods()
 	if len(p) != 2 {
 		t.Fatalf("got the periods %+v, want 2", p)
@@ -169,6 +173,7 @@ func TestAGapIsAHole(t *testing.T) {
 	expect.Equal(t, "last revision before the gap", p[0].Last, before)
 	expect.Equal(t, "first revision after the gap", p[1].First, compacted)
 	expect.Equal(t, "last revision", p[1].Last, last)
+
 	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(lost)}, "the change log does not cover that moment")
 	if got := c.At(before).Value(t, "/a"); got != "captured" {
 		t.Errorf("before the hole: %q", got)

@@ -198,6 +198,7 @@ func TestAPruneKeepsLockedChanges_long(t *testing.T) {
 	s.PutStored("/b", "not locked")
 	s.Stop()
 	unlocked := len(s.keys("/log/"))
+
 	s.lockFor("1h")
 	s.Start()
 	for i := range 4 {
@@ -205,6 +206,7 @@ func TestAPruneKeepsLockedChanges_long(t *testing.T) {
 		s.Save()
 	}
 	s.Stop()
+
 	before := s.keys("/log/")
 	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...)
 	if after := s.keys("/log/"); slices.Contains(after, before[0]) || !slices.Contains(after, before[unlocked]) {

@@ -131,6 +131,7 @@ func TestLargeChanges_long(t *testing.T) {
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Start()
 	c.Stop()
+
 	var writers errgroup.Group
 	writers.SetLimit(64)
 	for revision := range 10_100 {
@@ -146,12 +147,14 @@ func TestLargeChanges_long(t *testing.T) {
 	if err := writers.Wait(); err != nil {
 		t.Fatal(err)
 	}
+
 	e2etest.ExpectAll(t, c.Start().Log(), "would slow down the member")
 	// On a busy host, etcd takes longer to apply this than it waits. A repetition deletes nothing, and has the same revision.
 	deleted := wait.Etcd(t, func(ctx context.Context) (*clientv3.DeleteResponse, error) {
 		return c.Client.Delete(ctx, "/registry/", clientv3.WithPrefix())
 	})
 	c.UntilCaughtUp()
+
 	p := c.Periods()
 	if len(p) != 1 {
 		t.Fatalf("got the periods %+v, want one", p)
@@ -166,18 +169,21 @@ func TestChangesHaveTheTimesOfTheLog(t *testing.T) {
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Start()
 	c.PutStored("/registry/secrets/shop/db", "{}")
+
 	before := time.Now()
 	if _, err := c.Client.Delete(t.Context(), "/registry/secrets/shop/db"); err != nil {
 		t.Fatal(err)
 	}
 	c.Stop()
 	after := time.Now()
+
 	e2etest.MustRun(t, "rm", e2etest.OnlyFile(t, c.Store, "db.zst.age"))
 	var changes []struct {
 		Change, Name string
 		To           time.Time
 	}
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "log", "--since", before.Format(time.RFC3339Nano), "-w=json")...), &changes)
+
 	if len(changes) != 1 {
 		t.Fatalf("got the changes %+v, want one", changes)
 	}
@@ -256,6 +262,7 @@ func TestRequestsOfACapture_long(t *testing.T) {
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Store = proxy.URL("changes", "etcd").String()
 	c.Start("--interval=200ms")
+
 	count := func(request string) int { return strings.Count(strings.Join(proxy.Requests(), "\n"), request) }
 	merges := func(n int) {
 		proxy.Plan()
@@ -264,6 +271,7 @@ func TestRequestsOfACapture_long(t *testing.T) {
 			return wait.That(count("POST delete") >= n, "%d merges", count("POST delete"))
 		})
 	}
+
 	merges(1)
 	merges(1)
 	// Three listings are made in each period, however few segments a busy machine writes in it.
@@ -271,6 +279,7 @@ func TestRequestsOfACapture_long(t *testing.T) {
 	if others := len(proxy.Requests()) - segments - 3*periods; others > 4*count("POST delete")+2 {
 		t.Errorf("%d other requests beside %d segments: %q", others, segments, proxy.Requests())
 	}
+
 	c.Process.Kill()
 	proxy.Wait()
 	proxy.Plan()

@@ -79,6 +79,7 @@ func (c *changer) checkMoving(want *e2etest.DBState) {
 	if difference := got.Differs(want, compacted); difference != "" {
 		c.T.Errorf("revision %d: %s", revision, difference)
 	}
+
 	is, err := got.DB.HashKV(c.T.Context(), revision, compacted)
 	should, wantErr := want.DB.HashKV(c.T.Context(), revision, compacted)
 	if err := errors.Join(err, wantErr); err != nil {
@@ -87,6 +88,7 @@ func (c *changer) checkMoving(want *e2etest.DBState) {
 	if is != should {
 		c.T.Errorf("HashKV at revision %d is %08x, want %08x", revision, is, should)
 	}
+
 	has := make(map[int64]bool)
 	for _, l := range got.Leases {
 		has[l.ID] = true

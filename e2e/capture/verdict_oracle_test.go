@@ -53,6 +53,7 @@ func receiveAlerts(t *testing.T) *alerts {
 			a.open[key] = e.Text
 		}
 	}))
+
 	t.Cleanup(server.Close)
 	a.url = server.URL
 	return a
@@ -137,6 +138,7 @@ func (s *verdictStory) compare(changed time.Time) (level, seen string) {
 	if code == 0 {
 		restored = s.counterIn(dir)
 	}
+
 	lost := slices.IndexFunc(s.writes, func(w write) bool { return w.number > restored })
 	level, seen = claims[0].level, fmt.Sprintf("restore: exit %d, write %d of %d; alerts %q", code, restored, s.count, open)
 	for _, c := range claims {
@@ -151,6 +153,7 @@ func (s *verdictStory) compare(changed time.Time) (level, seen string) {
 		}
 		seen += fmt.Sprintf("\n%s: %s %s", c.who, c.level, c.headline)
 	}
+
 	isUntold, isOutlasting := level == "danger" && len(open) == 0, level == "safe" && len(open) > 0
 	if isUntold || isOutlasting {
 		level = ""

@@ -241,11 +241,13 @@ func (s *verdictStory) loseObjects() func() {
 	const data = "default/*/snapshots/*/db.zst.age"
 	kept, client, bucket := s.T.TempDir(), s.server.Client(), new("changes")
 	objects := make(map[string][]byte)
+
 	must := func(_ any, err error) {
 		if err != nil {
 			s.T.Fatal(err)
 		}
 	}
+
 	for _, o := range s.server.Objects(s.T, *bucket) {
 		if isData, _ := path.Match("etcd/"+data, *o.Key); isData {
 			got, err := client.GetObject(s.T.Context(), &s3.GetObjectInput{Bucket: bucket, Key: o.Key})
@@ -256,6 +258,7 @@ func (s *verdictStory) loseObjects() func() {
 		}
 	}
 	e2etest.MustRun(s.T, "sh", "-ec", `cd "$1"; tar -cf "$2/data" --remove-files `+data, "sh", s.disk, kept)
+
 	return func() {
 		for key, content := range objects {
 			must(client.PutObject(s.T.Context(), &s3.PutObjectInput{Bucket: bucket, Key: &key, Body: bytes.NewReader(content)}))

@@ -34,6 +34,7 @@ func TestCauses(t *testing.T) {
 	cp1, cp2, e1 := s.cps[0], s.cps[1], s.etcds[0]
 	const schedulerManifest = manifests + "/kube-scheduler.yaml"
 	scheduler, apiserver, member := cp2.read(schedulerManifest), cp2.read(manifest), cp2.read(etcdManifest)
+
 	schedules := func(flag string) func() {
 		return func() {
 			cp2.write(schedulerManifest, strings.Replace(scheduler, "--leader-elect=true", flag, 1))
@@ -41,6 +42,7 @@ func TestCauses(t *testing.T) {
 		}
 	}
 	restored := func(func(*host) *command) { schedules("--leader-elect=true")() }
+
 	balanced := e1.read(haproxyConfig)
 	balances := func(config string) {
 		s.haproxy.signal(unix.SIGTERM)
@@ -48,6 +50,7 @@ func TestCauses(t *testing.T) {
 		e1.write(haproxyConfig, config)
 		s.haproxy = e1.start("haproxy", "-db", "-f", haproxyConfig)
 	}
+
 	s.findsCauses(t,
 		breakage{
 			name: "as kubeadm starts etcd", cause: "etcd-disk-loss: if cp1 loses its disk, etcd on that host will bootstrap a new, " +
@@ -192,6 +195,7 @@ func (s *audited) eventuallyFinds(t *testing.T, when, cause string) (remedy stri
 	for _, design := range []string{"nodes-count", "encryption-at-rest", "endpoint-redundant", "election-changes"} {
 		flags = append(flags, "--skip="+design+"=the lab is like this")
 	}
+
 	for _, h := range s.cps {
 		err := wait.For(t.Context(), wait.Patience, func(context.Context) error {
 			first := ""
@@ -204,6 +208,7 @@ func (s *audited) eventuallyFinds(t *testing.T, when, cause string) (remedy stri
 			t.Fatalf("%s: the first finding on %s is not %q: %v\n%v", when, h.name, cause, err, h.run(append([]string{tool("etcdha"), "audit"}, flags...)...))
 		}
 	}
+
 	t.Logf("%s: found %q", when, cause)
 	return remedy
 }

@@ -25,9 +25,11 @@ func (s *site) losesLeader(t *testing.T) {
 	if s.ledBy(elected[1], s.cps[0]) == nil { // the lease is short, and can have run out
 		h = s.cps[0]
 	}
+
 	costs := s.audit(t).costs(h)
 	predicted := costs[slices.IndexFunc(costs, func(c audit.Cost) bool { return c.Part == audit.PartScheduler })]
 	old, _ := s.holder(elected[1])
+
 	killed := time.Now()
 	expect.NoError(t, h.call("Signal", SignalArgs{h.pid(elected[1]), unix.SIGKILL}, nil))
 	wait.Until(t, "another scheduler leads", func(context.Context) error {
@@ -37,6 +39,7 @@ func (s *site) losesLeader(t *testing.T) {
 		}
 		return wait.That(holder != old, "%q leads", holder)
 	})
+
 	took, longest := time.Since(killed), time.Duration(predicted.Seconds)*time.Second
 	t.Logf("another scheduler leads after %v of at most %v", took.Round(time.Millisecond), longest)
 	if predicted.Effect != audit.Pauses || took > longest+slack {
@@ -51,6 +54,7 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 	lb := s.etcds[0]
 	s.cps[0].etcdha("member", "move-leader", h.name, "--yes")
 	costs := s.audit(t).costs(h)
+
 	works := map[string]func(context.Context) error{
 		audit.PartEtcd:        func(context.Context) error { return s.writes("cut-off") },
 		audit.PartControllers: func(context.Context) error { return s.ledBy(elected[0], s.cps[0]) },
@@ -66,11 +70,13 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 			return s.answersAlways(lb)
 		},
 	}
+
 	expect.NoError(t, ip("link set "+h.port()+" down"))
 	cut := time.Now()
 	const limit = 10 * time.Second
 	late := fmt.Sprint((limit + slack).Seconds()) // its process has to start, too
 	alone := h.start("timeout", late, tool("etcdha"), "audit", "--kubeconfig="+superAdmin, "--timeout="+limit.String())
+
 	for _, cost := range costs { // the shortest time first
 		if works[cost.Part] == nil {
 			continue
@@ -85,12 +91,14 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 			t.Errorf("%s works again after %v, want at most %v: %+v", cost.Part, took, longest+slack, cost)
 		}
 	}
+
 	r := alone.waitDone() // exit code 124 if it was late
 	for _, want := range []string{"FAIL  etcd-quorum ", "so    apiservers-ready ", lb.address + ":6443 does not serve"} {
 		if !strings.Contains(r.stdout, want) {
 			t.Errorf("without quorum and API, the audit does not say %q: %v", want, r)
 		}
 	}
+
 	during()
 	expect.NoError(t, ip("link set "+h.port()+" up"))
 }

@@ -52,6 +52,7 @@ func startCluster(t *testing.T, encryption string) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	expect.NoError(t, etcd.Start(ctx))
+
 	c := &cluster{t: t, dir: dir, etcd: etcd.Config()}
 	for name, content := range map[string]string{
 		"encryption.yaml": encryption,
@@ -63,11 +64,13 @@ func startCluster(t *testing.T, encryption string) *cluster {
 	}
 	_, err = output("openssl", "genrsa", "-out", filepath.Join(dir, "accounts.key"), "2048")
 	expect.NoError(t, err)
+
 	c.start("kube-apiserver", "--etcd-servers="+c.etcd.Endpoints[0], "--etcd-cafile="+c.etcd.CACert, "--etcd-certfile="+c.etcd.Cert, "--etcd-keyfile="+c.etcd.Key,
 		"--bind-address=127.0.0.1", "--advertise-address=192.0.2.1", "--secure-port=16443", "--cert-dir="+dir, "--token-auth-file="+filepath.Join(dir, "tokens"), "--authorization-mode=RBAC",
 		"--service-account-issuer=https://lab", "--service-account-key-file="+filepath.Join(dir, "accounts.key"), "--service-account-signing-key-file="+filepath.Join(dir, "accounts.key"),
 		"--service-cluster-ip-range=198.18.0.0/16", "--encryption-provider-config="+filepath.Join(dir, "encryption.yaml"))
 	wait.Until(t, "the apiserver is ready", func(context.Context) error { return withOutput(c.try("kubectl", "get", "--raw", "/readyz")) })
+
 	c.start("kube-controller-manager", "--kubeconfig="+filepath.Join(dir, "kubeconfig"), "--bind-address=127.0.0.1", "--secure-port=0", "--leader-elect=true",
 		"--service-account-private-key-file="+filepath.Join(dir, "accounts.key"))
 	return c

@@ -66,6 +66,7 @@ func (f *fleet) roundUnderAlarm(t *testing.T, what failure, old *term) *term {
 	t.Helper()
 	expected := f.byMember()
 	raft, began := f.raftTerm(), time.Now()
+
 	undo := what.do(f, old)
 	var next *term
 	wait.Until(t, "another term has begun, and takes backups", func(context.Context) error {
@@ -75,12 +76,14 @@ func (f *fleet) roundUnderAlarm(t *testing.T, what failure, old *term) *term {
 		})
 		return wait.That(found, "%s", f.describeTerms())
 	})
+
 	if there := f.attending(next.by.h, expected, 0); len(there) > 0 { // with an empty list, no instance knows of another
 		expected = there
 	}
 	if next.by != expected[0] {
 		t.Errorf("%s is active, although %s comes first", next.by.h.name, expected[0].h.name)
 	}
+
 	took, bound := next.from.Sub(began), quick.lease+quick.retry
 	changed := f.raftTerm() != raft
 	if changed { // as in an ordinary round
@@ -94,6 +97,7 @@ func (f *fleet) roundUnderAlarm(t *testing.T, what failure, old *term) *term {
 	if !next.unlocked {
 		t.Errorf("%s has a lock under the alarm", next.by.h.name)
 	}
+
 	undo()
 	f.allFollow()
 	return next

@@ -48,14 +48,17 @@ func newFleet(t *testing.T) *fleet {
 	for i := range 3 {
 		f.etcds = append(f.etcds, newHost(t, fmt.Sprintf("n%d", i+1), fmt.Sprintf("%s.%d", network, 11+i)))
 	}
+
 	shelf := newHost(t, "shelf", network+".30")
 	for _, h := range append(f.hosts(), shelf) {
 		h.certificates(f.etcds[0])
 	}
+
 	prefer(t, niceOfDaemons, append(f.hosts(), shelf)...)
 	f.store = newStore(shelf)
 	f.startEtcds(f.etcds...)
 	f.fill()
+
 	for _, h := range f.etcds {
 		h.write(path.Dir(fleetConfig)+"/access", f.store.accessKey)
 		h.write(path.Dir(fleetConfig)+"/secret", f.store.secretKey)
@@ -151,9 +154,11 @@ func newStore(h *host) *store {
 	for _, dir := range []string{data + "/iam", data + "/objects"} {
 		expect.NoError(h.t, os.MkdirAll(h.path(dir), 0o700))
 	}
+
 	h.start("env", "ROOT_ACCESS_KEY="+s.accessKey, "ROOT_SECRET_KEY="+s.secretKey,
 		tool("versitygw"), "--port", h.address+":"+storePort, "--iam-dir", data+"/iam", "--access-log", h.log("requests"),
 		"--cert", pki+"/etcd/server.crt", "--key", pki+"/etcd/server.key", data+"/objects")
+
 	s.client = s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: aws.String("https://" + h.address + ":" + storePort), UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider(s.accessKey, s.secretKey, ""),

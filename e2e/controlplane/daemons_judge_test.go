@@ -17,6 +17,7 @@ func (f *fleet) judge(t *testing.T, w *watched) {
 	for _, d := range f.daemons {
 		d.end(t)
 	}
+
 	w.look(t.Context(), f.store)
 	j := &judge{T: t, fleet: f, records: w.of(""), snapshots: w.of("snapshot"), backups: w.all()}
 	for _, d := range f.daemons {
@@ -24,6 +25,7 @@ func (f *fleet) judge(t *testing.T, w *watched) {
 	}
 	slices.SortFunc(j.terms, func(a, b *term) int { return a.from.Compare(b.from) })
 	t.Logf("%d terms, %d records, %d of them of snapshots, %d backups", len(j.terms), len(j.records), len(j.snapshots), len(j.backups))
+
 	j.oneActs()
 	j.runsBeginInTerms()
 	j.runsDoNotOverlap()
@@ -31,6 +33,7 @@ func (f *fleet) judge(t *testing.T, w *watched) {
 	j.oneBackupEach()
 	j.noneDoubled()
 	j.noSlotLost()
+
 	for _, d := range f.daemons {
 		for _, l := range d.lives {
 			if strings.Contains(l.stderr(), "another instance also ran this scheduled job") || strings.Contains(l.stderr(), "panic") {

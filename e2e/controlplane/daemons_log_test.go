@@ -53,6 +53,7 @@ func parseEvent(line string) (event, bool) {
 		}
 		e.attrs[key], line = value, rest
 	}
+
 	var err error
 	e.at, err = time.Parse(time.RFC3339Nano, e.attrs["time"])
 	e.msg = e.attrs["msg"]

@@ -188,10 +188,12 @@ func (f *fleet) round(t *testing.T, what failure, moment string) {
 	f.whole()
 	old, raft := f.active(), f.raftTerm()
 	f.until(moment)
+
 	began := time.Now()
 	undo := what.do(f, old)
 	f.active(old.by)
 	next := f.firstTerm(began, old.by)
+
 	if ended := f.same(old).to; !ended.IsZero() && ended.Before(began) { // it had just handed over to the preferred daemon
 		undo()
 		f.round(t, what, moment)
@@ -200,6 +202,7 @@ func (f *fleet) round(t *testing.T, what failure, moment string) {
 	if next == nil {
 		t.Fatalf("%s was not the only active daemon when %s", old.by.h.name, what.what)
 	}
+
 	took, bound := next.from.Sub(began), quick.lease+quick.retry
 	changed := f.raftTerm() != raft
 	if changed { // a new leader of etcd extends all leases
@@ -212,6 +215,7 @@ func (f *fleet) round(t *testing.T, what failure, moment string) {
 	} else {
 		t.Log(line)
 	}
+
 	undo()
 }
 

@@ -29,6 +29,7 @@ func (c *cluster) recover(heading, bad string, words ...string) (revision, all s
 	c.t.Helper()
 	row := regexp.MustCompile(`(?m)^(?:[0-9-]{10} )?([0-9:]{8}).* ([0-9]+) +` + bad)
 	took := time.Duration(0)
+
 	for _, line := range script(c.t, "objects.md", heading) {
 		line = strings.NewReplacer(words...).Replace(strings.TrimSpace(line))
 		out := ""
@@ -49,6 +50,7 @@ func (c *cluster) recover(heading, bad string, words ...string) (revision, all s
 			words = append(words, "REVISION", revision, "TIME", start.UTC().Format(time.DateOnly)+"T"+found[1]+"Z")
 		}
 	}
+
 	if revision == "" {
 		c.t.Fatalf("no line of the script %q has printed %q", heading, bad)
 	}

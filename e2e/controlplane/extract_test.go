@@ -170,6 +170,7 @@ func (c *cluster) areBack(before []served, everything, revision string) {
 	if named != "" {
 		c.apply(named)
 	}
+
 	after := c.objects(everything)
 	if len(after) != len(before) {
 		c.t.Fatalf("%d objects of %d came back", len(after), len(before))
@@ -272,6 +273,7 @@ func (c *cluster) objects(file string) (all []served) {
 		list.Items = make([]map[string]any, 1)
 		expect.NoError(c.t, json.Unmarshal(content, &list.Items[0]))
 	}
+
 	for _, o := range list.Items {
 		metadata := o["metadata"].(map[string]any)
 		group, _, grouped := strings.Cut(o["apiVersion"].(string), "/")

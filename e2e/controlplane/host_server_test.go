@@ -47,11 +47,13 @@ func playHost() error {
 	if err := unix.Sethostname([]byte(os.Getenv("HOST_NAME"))); err != nil {
 		return os.NewSyscallError("sethostname", err)
 	}
+
 	s := &hostServer{dir: dir, kubelet: newKubelet(manifests, dir, kubeletInterval), children: make(map[int]*child)}
 	server := rpc.NewServer()
 	if err := server.RegisterName("Host", s); err != nil {
 		return err
 	}
+
 	// No network reaches it, and the directory is the test's own.
 	l, err := net.Listen("unix", filepath.Join(dir, "socket"))
 	if err != nil {
@@ -73,6 +75,7 @@ func mountHost(disk string) error {
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "mode=0700"); err != nil {
 		return os.NewSyscallError("mount tmpfs", err)
 	}
+
 	for i, dir := range []string{"/etc", "/var/lib"} {
 		upper, work := fmt.Sprintf("%s/upper%d", disk, i), fmt.Sprintf("%s/work%d", disk, i)
 		if err := errors.Join(os.Mkdir(upper, 0o755), os.Mkdir(work, 0o755)); err != nil {
@@ -83,6 +86,7 @@ func mountHost(disk string) error {
 			return os.NewSyscallError("mount overlay on "+dir, err)
 		}
 	}
+
 	for _, dir := range ownDirs {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
@@ -91,6 +95,7 @@ func mountHost(disk string) error {
 			return os.NewSyscallError("mount "+dir, err)
 		}
 	}
+
 	// etcdha must not find a container runtime of the machine.
 	for _, dir := range []string{"/run/containerd", "/run/crio", "/var/lib/kubelet"} {
 		if err := unix.Mount("tmpfs", dir, "tmpfs", 0, ""); err != nil && !errors.Is(err, unix.ENOENT) {
@@ -127,12 +132,14 @@ func (s *hostServer) Start(a StartArgs, pid *int) error {
 		return err
 	}
 	defer stderr.Close()
+
 	cmd := exec.Command(a.Args[0], a.Args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = stdout, stderr, "/etc/kubernetes"
 	cmd.Env = []string{"PATH=" + systemdDir + ":" + os.Getenv("PATH"), "HOME=/etc/kubernetes", "GOGC=400"}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	c := &child{cmd: cmd, done: make(chan struct{})}
 	s.mu.Lock()
 	s.children[cmd.Process.Pid] = c

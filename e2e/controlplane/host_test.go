@@ -44,6 +44,7 @@ func newHost(t *testing.T, name, address string) *host {
 	log, err := os.Create(h.log("host"))
 	expect.NoError(t, err)
 	defer log.Close()
+
 	h.cmd = exec.Command(os.Args[0])
 	h.cmd.Stdout, h.cmd.Stderr = log, log
 	h.cmd.Env = append(os.Environ(), partVariable+"=host", "HOST_DIR="+h.dir, "HOST_NAME="+name)
@@ -53,10 +54,12 @@ func newHost(t *testing.T, name, address string) *host {
 	}
 	expect.NoError(t, h.cmd.Start())
 	t.Cleanup(h.stop)
+
 	expect.NoError(t, ip(
 		fmt.Sprintf("link add %s type veth peer name eth0 netns %d", h.port(), h.cmd.Process.Pid),
 		"link set "+h.port()+" master "+bridge+" up",
 	))
+
 	wait.Until(t, name+" is up", func(context.Context) error {
 		h.rpc, err = rpc.Dial("unix", filepath.Join(h.dir, "socket"))
 		return err

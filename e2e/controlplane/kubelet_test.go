@@ -58,6 +58,7 @@ func (k *kubelet) look() {
 		fmt.Fprintln(os.Stderr, err)
 		return
 	}
+
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") || e.IsDir() {
 			continue
@@ -68,6 +69,7 @@ func (k *kubelet) look() {
 		}
 		found[e.Name()] = string(data)
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for name, data := range found {
@@ -186,6 +188,7 @@ func (w *worker) runOnce(p *pod, c container, stop <-chan struct{}) {
 		fmt.Fprintf(os.Stderr, "kubelet: start %s of %s: %v\n", c.Name, w.file, err)
 		return
 	}
+
 	r := &Run{File: w.file, Container: c.Name, PID: cmd.Process.Pid, Args: cmd.Args, Started: time.Now()}
 	w.kubelet.record(func() { w.kubelet.runs = append(w.kubelet.runs, r) })
 	ended := make(chan struct{})
@@ -194,6 +197,7 @@ func (w *worker) runOnce(p *pod, c container, stop <-chan struct{}) {
 		w.kubelet.record(func() { r.Ended = time.Now() })
 		close(ended)
 	}()
+
 	select {
 	case <-ended:
 		return

@@ -26,6 +26,7 @@ func enterLab() (int, error) {
 	runtime.LockOSThread() // the parent-death signal is sent when the thread ends
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, unix.SIGQUIT, unix.SIGTERM, unix.SIGINT) // the lab prints the stacks after a timeout of go test
+
 	cmd := exec.Command(os.Args[0], os.Args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), partVariable+"=lab")
@@ -36,11 +37,13 @@ func enterLab() (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("make namespaces, which takes root on Linux: %w", err)
 	}
+
 	go func() {
 		for s := range signals {
 			_ = cmd.Process.Signal(s)
 		}
 	}()
+
 	var exit *exec.ExitError
 	if err := cmd.Wait(); err != nil && !errors.As(err, &exit) {
 		return 0, err

@@ -73,6 +73,7 @@ func (s *site) neverBothRestarting(t *testing.T) {
 		}
 		pauses = append(pauses, own)
 	}
+
 	for _, a := range pauses[0] {
 		for _, b := range pauses[1] {
 			if a.from.Before(b.to) && b.from.Before(a.to) {

@@ -30,6 +30,7 @@ func TestManifests(t *testing.T) {
 	s := external(t, 1, 1)
 	k := &kubernetes{s.cps[0]}
 	k.applyMonitoringCRDs(t)
+
 	for name, r := range map[string]rendering{
 		"stacked":            {"stacked", []string{"daemon"}, nil},
 		"stacked, CronJobs":  {"stacked", []string{"cronjob"}, []string{"kind=CronJob"}},
@@ -57,6 +58,7 @@ func TestManifests(t *testing.T) {
 			k.kubectl(t, "diff", "-f", k.file("again", printed)) // fails if anything would change
 		})
 	}
+
 	t.Run("restricted", func(t *testing.T) { k.warns(t) })
 	t.Run("pruned", func(t *testing.T) { k.prunes(t) })
 	t.Run("rules", func(t *testing.T) { k.takesRules(t) })

@@ -24,6 +24,7 @@ func (c *cluster) oldVersionsComeBack() {
 	for _, f := range archive.Files {
 		c.must("etcd37/etcdctl", "put", "/registry/"+f.Name, string(f.Data))
 	}
+
 	snapshot, manifests := filepath.Join(c.dir, "old.db"), filepath.Join(c.dir, "old.yaml")
 	c.must("etcdha", "snapshot", "save", snapshot)
 	extracted := ""
@@ -40,10 +41,12 @@ func (c *cluster) oldVersionsComeBack() {
 		extracted += c.stdout("etcdha", args...)
 	}
 	expect.NoError(c.t, os.WriteFile(manifests, []byte(extracted), 0o600))
+
 	before := c.objects(manifests)
 	c.must("kubectl", "delete", "-f", manifests)
 	c.must("kubectl", "apply", "--server-side", "-f", manifests)
 	after := c.objects(manifests)
+
 	if len(before) != len(archive.Files) || len(after) != len(before) {
 		c.t.Fatalf("of %d objects, %d were served, and %d came back:\n%s", len(archive.Files), len(before), len(after), extracted)
 	}

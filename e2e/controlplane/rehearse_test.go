@@ -143,6 +143,7 @@ func newOriginal(t *testing.T) *original {
 	expect.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	k.webhook = l.Addr().String()
+
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -153,6 +154,7 @@ func newOriginal(t *testing.T) *original {
 			c.Close()
 		}
 	}()
+
 	k.Cluster, err = throwaway.New(throwaway.Options{
 		Parent: t.TempDir(), Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "kubernetes", Quota: 1 << 30, Now: time.Now,
 	})
@@ -162,10 +164,12 @@ func newOriginal(t *testing.T) *original {
 	defer cancel()
 	expect.NoError(t, k.Start(ctx))
 	expect.NoError(t, k.StartAPIServer(ctx, []string{tool("kubernetes/kube-apiserver"), "--encryption-provider-config=" + k.encryption}))
+
 	k.apply(fmt.Sprintf(world, k.webhook))
 	wait.Until(t, "orders are served", func(context.Context) error { // kubectl wait would fail at once on a CRD without conditions
 		return contains(k.kubectl("get", "crd/orders.example.com", "-o", "jsonpath={.status}"), `"status":"True","type":"Established"`)
 	})
+
 	var orders strings.Builder
 	for i := range 600 { // more than one request lists
 		fmt.Fprintf(&orders, "---\n{apiVersion: example.com/v1, kind: Order, metadata: {name: order-%d, namespace: shop}}\n", i)
@@ -331,6 +335,7 @@ func interrupted(t *testing.T, store, keys string) {
 		return time.Since(start)
 	}
 	took := whole()
+
 	const moments = 6
 	for i := range moments {
 		signal := []syscall.Signal{syscall.SIGINT, syscall.SIGKILL}[i%2]
@@ -349,6 +354,7 @@ func interrupted(t *testing.T, store, keys string) {
 			t.Errorf("interrupted after %d of %d parts, it has left %v", i+1, moments+1, left)
 		}
 	}
+
 	whole()
 	if left, err := os.ReadDir(spool); err != nil || len(left) > 0 {
 		t.Errorf("at the end there is %v, %v", left, err)

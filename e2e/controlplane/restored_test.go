@@ -52,11 +52,13 @@ func (s *site) othersComeBackEmpty(t *testing.T) {
 	for _, h := range lost {
 		h.startEtcd(lost[0].peer()+","+lost[1].peer()+","+s.etcds[2].peer(), "new")
 	}
+
 	// Before, the agents would see only the restored member, and move the apiservers there.
 	wait.Until(t, "the two have bootstrapped a cluster", func(context.Context) error { return lost[0].checkEtcd(lost...) })
 	for _, h := range s.cps {
 		s.follow(h)
 	}
+
 	for i, h := range s.cps {
 		wait.Until(t, "the agent of "+h.name+" refuses two clusters", func(context.Context) error {
 			return contains(s.agents[i].stderr(), "belongs to another cluster")
@@ -69,6 +71,7 @@ func (s *site) othersComeBackEmpty(t *testing.T) {
 			t.Errorf("%s has the servers %v", h.name, got)
 		}
 	}
+
 	for _, h := range lost {
 		h.removeEtcd()
 	}

@@ -123,6 +123,7 @@ func newClient(t *testing.T, kubeconfig string) *http.Client {
 		} `json:"users"`
 	}
 	expect.NoError(t, yaml.Unmarshal([]byte(kubeconfig), &config))
+
 	decode := func(s string) []byte {
 		data, err := base64.StdEncoding.DecodeString(s)
 		expect.NoError(t, err)
@@ -132,6 +133,7 @@ func newClient(t *testing.T, kubeconfig string) *http.Client {
 	expect.NoError(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(decode(config.Clusters[0].Cluster.CA))
+
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS12},
 		// One connection for each request: an old process must not answer on a kept one.

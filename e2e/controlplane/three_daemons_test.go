@@ -23,6 +23,7 @@ func TestThreeDaemons(t *testing.T) {
 	for _, d := range f.daemons {
 		d.run()
 	}
+
 	t.Logf("played by -daemons-seed=%d -daemons-rounds=%d", *daemonsSeed, *daemonsRounds)
 	rnd := rand.New(rand.NewPCG(*daemonsSeed, 0))
 	var order []failure
@@ -39,6 +40,7 @@ func TestThreeDaemons(t *testing.T) {
 		f.round(t, order[0], moment)
 		order = order[1:]
 	}
+
 	f.underAlarm(t, w)
 	f.judge(t, w)
 }

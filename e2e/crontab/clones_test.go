@@ -99,6 +99,7 @@ func (s *site) expectLastBackups(machines []*machine) {
 		s.check(err)
 		restored = s.restoredKeys()
 	}
+
 	for i, m := range machines {
 		if s.now.Sub(m.saved) > month {
 			continue

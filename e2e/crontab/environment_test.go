@@ -46,6 +46,7 @@ func TestPruneIgnoresMalformedVariables(t *testing.T) {
 	s.save(s.member)
 	s.rebuild() // with two lineages, prune tries to connect
 	s.save(s.member)
+
 	t.Setenv("ETCDHA_ENDPOINTS", "")
 	for name, value := range map[string]string{
 		"ETCDCTL_DIAL_TIMEOUT": "5", "ETCDCTL_INSECURE_SKIP_TLS_VERIFY": "yes", "ETCDCTL_DISCOVERY_SRV": " ",
@@ -55,6 +56,7 @@ func TestPruneIgnoresMalformedVariables(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	s.must(pruneLine, s.store)
+
 	t.Setenv("ETCDCTL_DIAL_TIMEOUT", "5")
 	if out, err := s.run("etcdha snapshot save --store %s --endpoints %s", s.store, s.member.url); err == nil {
 		t.Errorf("a save ignores the variables:\n%s", out)

@@ -241,12 +241,14 @@ func (s *site) work(m *member) string {
 	for range 1 + s.random.IntN(6) {
 		ops = append(ops, clientv3.OpPut(s.prefix+"/leases/kube-node-lease/a", object))
 	}
+
 	var last clientv3.OpResponse
 	for _, op := range ops {
 		var err error
 		last, err = m.Do(s.Context(), op)
 		s.check(err)
 	}
+
 	if s.isCapturing {
 		s.capture(m, last.Put().Header.Revision)
 	}

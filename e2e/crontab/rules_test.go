@@ -133,6 +133,7 @@ func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
 	s := newSite(t, 1)
 	trusted, newest := s.night(s.member), backup{}
 	s.deleteJobs()
+
 	for i := range 6 {
 		s.now = s.now.Add(5 * time.Hour)
 		newest = s.save(s.member)
@@ -141,6 +142,7 @@ func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
 			s.expectLatest(trusted, settleNights)
 		}
 	}
+
 	out := s.refusal()
 	e2etest.ExpectAll(t, out, "(1 day old, 122 keys)", " old, 8 keys)")
 	s.expectLineGives(out, "etcdha restore "+trusted.id, trusted)
@@ -148,9 +150,11 @@ func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
 	if out, err := s.run("etcdha restore now --store %s --data-dir %s/restored", s.store, s.dir); !errors.Is(err, fail.ErrUsage) {
 		t.Errorf("now does not ask: %v\n%s", err, out)
 	}
+
 	s.must("etcdha snapshot verify latest --store %s", s.store)
 	refusal, _ := s.run("etcdha snapshot get latest %s/latest.db --store %s", s.dir, s.store)
 	s.must("%s", s.printedLine(refusal, "etcdha snapshot get "+newest.id))
+
 	s.must("%s", s.printedLine(out, "etcdha snapshot accept"))
 	s.expectLatest(backup{id: newest.id, key: newest.key}, settleNights)
 }
@@ -193,19 +197,23 @@ func TestAStoreThatWasSplitBefore(t *testing.T) {
 	s.check(os.CopyFS(s.store, os.DirFS("../testdata/released/split")))
 	s.now = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 	s.expectBackups(4)
+
 	last := ""
 	for _, dir := range s.find("snapshots/*") {
 		s.must("etcdha snapshot verify %s --store %s", filepath.Base(dir), s.store)
 		last = max(last, filepath.Base(dir))
 	}
+
 	s.must(pruneLine, s.store)
 	s.must("etcdha snapshot get %s %s/last.db --store %s", last, s.dir, s.store)
 	s.member = s.emptyHost()
 	s.startFrom(s.dir+"/last.db", s.member)
+
 	for night := range 9 {
 		s.expectLatest(s.night(s.member), night)
 	}
 	s.expectBackups(4 + 3)
+
 	s.now = s.now.Add(month) // the last backup from each address stays that long
 	for line := range strings.SplitSeq(s.printedLine(s.must(pruneLine, s.store), "etcdha snapshot verify"), " && ") {
 		s.must("%s", line)
@@ -235,12 +243,15 @@ func TestACronJobTellsOfASuspiciousBackup(t *testing.T) {
 		events <- e
 	}))
 	defer webhook.Close()
+
 	s.night(s.member)
 	config := s.configure(fmt.Sprintf("webhooks: [{name: chat, url: %q}]", webhook.URL), "")
 	e2etest.MustEtcdha(t, "daemon", "--once=snapshot", "--leader-elect=false", "--config", config)
+
 	s.deleteJobs()
 	_, log, code := e2etest.Etcdha(t, "daemon", "--once=snapshot", "--leader-elect=false", "--quiet", "--config", config)
 	accept := "etcdha snapshot accept " + filepath.Base(s.find("snapshots/*")[2])
+
 	switch {
 	case code != 0:
 		t.Fatalf("exit code %d, want 0:\n%s", code, log)

@@ -88,20 +88,24 @@ func TestADangerOutlastsAlertmanager_long(t *testing.T) {
 	config := fmt.Sprintf(`{webhooks: [{name: a, url: "http://%s/api/v2/alerts", template: alertmanager}], stores: {s: {url: %q}},
   clusters: [{name: production, endpoints: [%q], tls: {insecureTransport: true}, stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, endpoints[0])
 	e2etest.MustEtcdha(t, "--endpoints", endpoints[0], "snapshot", "save", "--cluster=production", "--store", store)
+
 	if err := etcd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	e2etest.StartDaemon(t, "cp-1", config, "--leader-elect=false")
+
 	untilDanger := func(t *testing.T, alerts func() []alert, want bool) {
 		wait.Until(t, fmt.Sprint("the danger is an alert: ", want), func(context.Context) error {
 			active := alerts()
 			return wait.That(slices.ContainsFunc(active, func(a alert) bool { return a.Labels["subject"] == "danger" }) == want, "active alerts: %v", active)
 		})
 	}
+
 	t.Run("before the restart", func(t *testing.T) {
 		_, alerts := startAlertmanager(t, address)
 		untilDanger(t, alerts, true)
 	})
+
 	_, alerts := startAlertmanager(t, address)
 	untilDanger(t, alerts, true)
 	e2etest.StartEtcd(t, etcd.Dir, etcd.Args[1:])
@@ -116,12 +120,14 @@ func startAlertmanager(t *testing.T, address string) (url string, alerts func() 
 	need.Installed(t, "test-long", "prometheus-alertmanager")
 	dir := t.TempDir()
 	e2etest.WriteFile(t, filepath.Join(dir, "config.yaml"), "{route: {receiver: none}, receivers: [{name: none}]}")
+
 	cmd := exec.CommandContext(t.Context(), "prometheus-alertmanager", "--config.file="+filepath.Join(dir, "config.yaml"),
 		"--storage.path="+dir, "--web.listen-address="+address, "--cluster.listen-address=")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context of the test has ended it
+
 	url = "http://" + address
 	alerts = func() (all []alert) {
 		wait.Until(t, "Alertmanager answers", func(context.Context) error {
@@ -134,6 +140,7 @@ func startAlertmanager(t *testing.T, address string) (url string, alerts func() 
 		})
 		return all
 	}
+
 	alerts() // waits for its start
 	return url, alerts
 }

@@ -24,6 +24,7 @@ func TestOneAlertAndOneEnd_long(t *testing.T) {
   clusters: [{name: prod, endpoints: [%q], tls: {insecureTransport: true}, stores: [s], jobs: {health: {schedule: "@every 2s"}}}]}`,
 		webhook.URL, store, endpoints[0])
 	e2etest.MustEtcdha(t, "--endpoints", endpoints[0], "snapshot", "save", "--cluster=prod", "--store", store)
+
 	untilStored := func(text string) {
 		t.Helper()
 		wait.Until(t, "the record has "+text, func(context.Context) error {
@@ -34,6 +35,7 @@ func TestOneAlertAndOneEnd_long(t *testing.T) {
 			return wait.That(strings.Contains(string(newest), text) && strings.Contains(string(newest), `"delivered": true`), "%s", newest)
 		})
 	}
+
 	if err := members[2].Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -41,10 +43,12 @@ func TestOneAlertAndOneEnd_long(t *testing.T) {
 	untilStored("prod: etcd member m3 is down")
 	first.AskToEnd()
 	first.UntilEnded()
+
 	second := e2etest.StartDaemon(t, "cp1", config, e2etest.With(e2etest.BriefLease, "--log-level=debug")...)
 	wait.Until(t, "the job has failed again", second.Saying("job=health", "m3 is down"))
 	e2etest.StartEtcd(t, members[2].Dir, members[2].Args[1:])
 	untilStored("prod: etcd member m3 is back")
+
 	hook.mu.Lock()
 	defer hook.mu.Unlock()
 	if len(hook.events) < 2 {

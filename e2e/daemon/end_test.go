@@ -73,10 +73,12 @@ func (e *ending) askedDuring(t *testing.T, kind s3test.Kind, grace string) {
 		Match: func(r *http.Request) bool {
 			return r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/db.zst")
 		}})
+
 	ownGrace, err := time.ParseDuration(grace)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	e.active = e2etest.StartDaemon(t, "first", e.config(true), "--grace="+grace)
 	select {
 	case <-began:
@@ -84,6 +86,7 @@ func (e *ending) askedDuring(t *testing.T, kind s3test.Kind, grace string) {
 		t.Fatal("the daemon does not start with a backup")
 	}
 	e.next = e2etest.StartDaemon(t, "second", e.config(false))
+
 	asked := time.Now()
 	e.active.AskToEnd()
 	e.active.UntilEnded()
@@ -127,6 +130,7 @@ func (e *ending) goesOn(t *testing.T, by string) {
 		keys = e.objects(t)
 		return wait.That(strings.Contains(strings.Join(keys, "\n"), "/jobs/snapshot/"), "the store has %q", keys)
 	})
+
 	var backups, records, others []string
 	for _, key := range keys {
 		switch path.Base(key) {
@@ -142,6 +146,7 @@ func (e *ending) goesOn(t *testing.T, by string) {
 			others = append(others, key)
 		}
 	}
+
 	if len(backups) != 1 || len(records) != 1 {
 		t.Errorf("want one backup and one record, got:\n%s", strings.Join(keys, "\n"))
 	}
@@ -149,6 +154,7 @@ func (e *ending) goesOn(t *testing.T, by string) {
 	if did := e.active.Says("a job was done", "job=snapshot"); did != (by == "first") {
 		t.Errorf("the first daemon has taken the backup: %t", did)
 	}
+
 	e.next.AskToEnd()
 	e.next.UntilEnded()
 	if uploads := e.server.Uploads(t, e.bucket); len(uploads) > 0 {

@@ -126,12 +126,15 @@ func TestADaemonWithOldKeysIsNamed_long(t *testing.T) {
 		expect.NoError(t, err)
 		return key.Recipient().String()
 	}
+
 	node, old, successor := newKey(), newKey(), newKey()
 	file := filepath.Join(t.TempDir(), "etcdha.yaml")
 	e2etest.WriteFile(t, file, config(node, old))
+
 	e2etest.StartDaemon(t, "a", config(node, successor), e2etest.BriefLease...)
 	e2etest.StartDaemon(t, "b", config(successor, node), e2etest.BriefLease...)
 	e2etest.StartDaemon(t, "c", config(node, old), e2etest.BriefLease...)
+
 	named := regexp.MustCompile(`danger +the daemons encrypt to different keys: the keys on a on \S+, b on \S+ differ from those on c `)
 	wait.Until(t, "status names the daemon", func(context.Context) error {
 		stdout, stderr, _ := e2etest.Etcdha(t, "status", "--config", file)

@@ -81,6 +81,7 @@ func TestHangupEndsOtherCommands(t *testing.T) {
 	t.Parallel()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // a caught signal has its default action in a child, even if nohup runs the tests
 	defer signal.Reset(syscall.SIGHUP)
+
 	for name, args := range map[string][]string{"once": {"daemon", "--once=snapshot"}, "check": {"daemon", "check"}} {
 		file, asked := askedCluster(t)
 		d := e2etest.StartEtcdha(t, append(args, "--config="+file)...)
@@ -91,6 +92,7 @@ func TestHangupEndsOtherCommands(t *testing.T) {
 			t.Errorf("%s ended with %d after SIGHUP:\n%s", name, code, d.Log())
 		}
 	}
+
 	file, asked := askedCluster(t)
 	d := startHangUp(t, "daemon", "--once=snapshot", "--config="+file)
 	<-asked
@@ -102,6 +104,7 @@ func TestHangupEndsOtherCommands(t *testing.T) {
 			return false
 		}
 	})
+
 	d.AskToEnd()
 	<-d.Ended
 	if code := d.Cmd.ProcessState.ExitCode(); code != 130 {
@@ -131,6 +134,7 @@ func askedServer(t *testing.T) (address string, asked <-chan struct{}) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
+
 	all := make(chan struct{}, 1000)
 	go func() {
 		for {

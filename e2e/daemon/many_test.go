@@ -43,6 +43,7 @@ clusters:
 	for i := range manyClusters {
 		fmt.Fprintf(&config, "- {name: c%03d, endpoints: %s}\n", i, m.EndpointList())
 	}
+
 	return e2etest.StartDaemon(t, name, config.String(), // longer times, because all of them use one member
 		"--leader-elect-lease-duration=30s", "--leader-elect-renew-deadline=20s", "--leader-elect-retry-period=4s")
 }

@@ -39,11 +39,13 @@ func TestProxyAffectsOnlyItsCluster(t *testing.T) {
 	config := fmt.Sprintf(proxiedYAML, store, proxy, members[0])
 	file := filepath.Join(t.TempDir(), "etcdha.yaml")
 	e2etest.WriteFile(t, file, config)
+
 	stdout, stderr, code := e2etest.Etcdha(t, "daemon", "check", "--config="+file)
 	if code != 0 && code != 10 {
 		t.Errorf("exit code %d, want 0 or 10:\n%s%s", code, stdout, stderr)
 	}
 	expect.Contains(t, stdout, "cluster proxied", "1 of 1 healthy")
+
 	d := e2etest.StartDaemon(t, "cp-1", config, e2etest.BriefLease...)
 	wait.Until(t, "the other cluster has three backups", func(ctx context.Context) error {
 		made, _ := filepath.Glob(filepath.Join(store, "direct", "*", "snapshots", "*"))

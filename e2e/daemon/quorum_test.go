@@ -211,6 +211,7 @@ func (o *outage) recovers(t *testing.T, emergency []stored) {
 			t.Fatal(err)
 		}
 	}
+
 	after(t, "there is an ordinary backup again", o.hasMoreThan(t, len(before)))
 	for i := range 2 {
 		after(t, "the outage is over", o.daemons[i].Saying("the local etcd member's outage is over"))
@@ -218,16 +219,19 @@ func (o *outage) recovers(t *testing.T, emergency []stored) {
 			t.Errorf("the metrics still show the outage:\n%s", metrics)
 		}
 	}
+
 	for _, d := range o.daemons {
 		d.AskToEnd()
 	}
 	for _, d := range o.daemons {
 		d.UntilEnded()
 	}
+
 	o.once(t, "prune")
 	if diff := cmp.Diff(emergency, o.backups(t, "emergency")); diff != "" {
 		t.Errorf("no ordinary backup is verified, but the emergency backups have changed (-want +got):\n%s", diff)
 	}
+
 	o.once(t, "verify")
 	o.once(t, "prune")
 	if left := o.backups(t, "emergency"); len(left) > 0 {

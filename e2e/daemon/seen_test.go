@@ -67,6 +67,7 @@ func (s *seen) get(t *testing.T, path, token string) (code int, body string) {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	answer, err := client.Do(r)
 	if err != nil {
 		return 0, err.Error()

@@ -30,6 +30,7 @@ func (c *Cluster) Fill(t *testing.T) {
 			return c.Client.Put(ctx, key, value, opts...)
 		})
 	}
+
 	for i := range 400 {
 		put(fmt.Sprintf("/registry/pods/ns-%d/pod-%d", i%7, i), "k8s\x00"+Noise(rnd, 200+i))
 		put(fmt.Sprintf("/registry/secrets/ns/s-%d", i%50), "k8s:enc:aescbc:v1:key1:"+Noise(rnd, 100))
@@ -38,6 +39,7 @@ func (c *Cluster) Fill(t *testing.T) {
 	for i := range 3 {
 		put(fmt.Sprintf("/registry/configmaps/ns/large-%d", i), "k8s\x00"+Noise(rnd, 1<<20+i))
 	}
+
 	long, err := c.Client.Grant(ctx, 3600)
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +48,7 @@ func (c *Cluster) Fill(t *testing.T) {
 		put(fmt.Sprintf("/registry/events/ns/long-%d", i), "k8s\x00event", clientv3.WithLease(long.ID))
 	}
 	c.PutShortLived(t, "/registry/events/ns/short-", 20)
+
 	deleted := wait.Etcd(t, func(ctx context.Context) (*clientv3.DeleteResponse, error) {
 		return c.Client.Delete(ctx, "/registry/pods/ns-3/", clientv3.WithPrefix())
 	})
@@ -54,6 +57,7 @@ func (c *Cluster) Fill(t *testing.T) {
 	for i := range 100 {
 		put(fmt.Sprintf("/registry/pods/ns-1/pod-%d", i), "k8s\x00changed after the compaction")
 	}
+
 	if _, err := c.Client.Defragment(ctx, c.Members[len(c.Members)-1].ClientURL); err != nil {
 		t.Fatal(err)
 	}
@@ -133,6 +137,7 @@ func (c *Cluster) WriteInBackground(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	started := make(chan struct{})
+
 	go func() {
 		written := time.Now()
 		for i := 0; ; i++ {
@@ -152,6 +157,7 @@ func (c *Cluster) WriteInBackground(t *testing.T) (stop func()) {
 			}
 		}
 	}()
+
 	<-started
 	return func() {
 		cancel()

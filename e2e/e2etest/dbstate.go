@@ -67,11 +67,13 @@ func parseState(t *testing.T, data []byte) *DBState {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &DBState{DB: db}
 	s.Report, err = db.Inspect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = db.ForEach(t.Context(), dbfile.BucketKey, nil, func(key, value []byte) error {
 		s.Records = append(s.Records, [2]string{string(key), string(value)})
 		return nil

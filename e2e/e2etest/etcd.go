@@ -34,6 +34,7 @@ func StartWithoutTLS(t *testing.T, n int) (members []*exec.Cmd, endpoints []stri
 			"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
 		})
 	}
+
 	for _, own := range flags {
 		members = append(members, StartEtcd(t, t.TempDir(), With(own, "--initial-cluster="+strings.Join(initial, ","))))
 	}
@@ -131,6 +132,7 @@ func KeysIn(t *testing.T, file string) map[string]bool {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	fi, err := f.Stat()
 	if err != nil {
 		t.Fatal(err)
@@ -139,6 +141,7 @@ func KeysIn(t *testing.T, file string) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	keys := make(map[string]bool)
 	if err := db.ForEachLive(t.Context(), func(r dbfile.Record) error {
 		keys[string(r.Key)] = true

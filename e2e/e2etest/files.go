@@ -17,6 +17,7 @@ func FlipByte(file string, offset int64) error {
 		return err
 	}
 	defer f.Close()
+
 	if offset < 0 {
 		fi, err := f.Stat()
 		if err != nil {
@@ -24,6 +25,7 @@ func FlipByte(file string, offset int64) error {
 		}
 		offset += fi.Size()
 	}
+
 	b := make([]byte, 1)
 	if _, err := f.ReadAt(b, offset); err != nil {
 		return err

@@ -54,10 +54,12 @@ func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
 		t.Fatal(err)
 	}
 	defer log.Close()
+
 	p.Cmd.Stdout, p.Cmd.Stderr = log, log
 	if err := p.Cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		defer close(p.Ended)
 		_ = p.Cmd.Wait()

@@ -66,6 +66,7 @@ func untilPageShows(t *testing.T, url string, backups []string) {
 	if len(backups) < 2 {
 		t.Fatalf("the store has %q, want a manual and a scheduled backup", backups)
 	}
+
 	browser := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // the certificate is self-signed
 	defer browser.CloseIdleConnections()
 	for _, id := range backups {

@@ -124,11 +124,13 @@ END
 for phase in certs\ etcd-{ca,server,peer,healthcheck-client} 'etcd local'; do
   /run/test/bin/kubernetes/kubeadm init phase $phase --config kubeadm.yaml
 done`)
+
 	var pod struct {
 		Spec struct{ Containers []struct{ Command []string } }
 	}
 	expect.NoError(h.t, yaml.Unmarshal([]byte(h.must("cat /etc/kubernetes/manifests/etcd.yaml")), &pod))
 	h.etcd(pod.Spec.Containers[0].Command[1:]...)
+
 	h.must(`cd /etc/kubernetes/pki/etcd
 ` + etcdctl + ` --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert peer.crt --key peer.key put /registry/namespaces/default x`)
 }

@@ -32,9 +32,11 @@ func publish() error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := output("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", filepath.Join(work, "key")); err != nil {
 		return err
 	}
+
 	done := make(chan error)
 	for version, keyLines := range map[string]string{older: "", newer: addKey[0]} {
 		go func() {

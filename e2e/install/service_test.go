@@ -21,6 +21,7 @@ func TestService(t *testing.T) {
 	deb, rpm, archive := lines(t, "deb", 3), lines(t, "rpm", 3), lines(t, "Archive", 4)
 	unpack := pasted.Script(archive[:2]...)
 	const withoutDatabase = `rpm() { command rpm --nodeps "$@"; }` + "\n" // on Debian, rpm knows of no installed package
+
 	for _, f := range []form{
 		{
 			name: "deb", install: deb[0], upgrade: deb[1], remove: deb[2],

@@ -37,6 +37,7 @@ func (b boot) run() error {
 	all := hosts()
 	h := all[slices.IndexFunc(all, func(h host) bool { return h.Name == b.name })]
 	h.Address = b.address
+
 	if err := h.plugIn(b.switchPID); err != nil {
 		return err
 	}
@@ -48,18 +49,21 @@ func (b boot) run() error {
 	if err != nil {
 		return err
 	}
+
 	layer := filepath.Join(b.dir, "upper", b.name)
 	_, err = os.Stat(layer)
 	isNew := errors.Is(err, os.ErrNotExist)
 	if err := b.mountRoot(layer, groups); err != nil {
 		return err
 	}
+
 	if err := announce(); err != nil {
 		return err
 	}
 	if err := pivot(); err != nil {
 		return fmt.Errorf("change the root: %w", err)
 	}
+
 	// Files are changed only now, when no symbolic link can lead to the machine.
 	if isNew {
 		if err := system.install(); err != nil {
@@ -96,6 +100,7 @@ func (b boot) mountRoot(layer string, groups cgroups) error {
 	if err := mkdirs(layer+"/upper", layer+"/work", disk+"/var", disk+"/root"); err != nil {
 		return err
 	}
+
 	overlay := mount{target: layer + "/root", kind: "overlay", options: fmt.Sprintf("lowerdir=/,upperdir=%s/upper,workdir=%[1]s/work", layer)}
 	if err := mountAll(overlay); err != nil {
 		return err
@@ -103,6 +108,7 @@ func (b boot) mountRoot(layer string, groups cgroups) error {
 	if err := os.Chdir(overlay.target); err != nil {
 		return err
 	}
+
 	err := mountAll(append([]mount{
 		{source: disk + "/var", target: "var"},
 		{source: disk + "/root", target: "root"},
@@ -119,6 +125,7 @@ func (b boot) mountRoot(layer string, groups cgroups) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(protectKernel(), makeDevices())
 }
 
@@ -127,6 +134,7 @@ func protectKernel() error {
 	if err := os.WriteFile("proc/sys/net/ipv4/ip_forward", []byte("1"), 0); err != nil { // kubeadm checks it
 		return err
 	}
+
 	mounts := []mount{
 		{source: "proc/sys", target: "proc/sys", readOnly: true},
 		{source: "/proc/sys/net", target: "proc/sys/net"}, // it shows the namespace of the process that looks
@@ -134,6 +142,7 @@ func protectKernel() error {
 	if _, err := os.Stat("proc/sysrq-trigger"); err == nil {
 		mounts = append(mounts, mount{source: "proc/sysrq-trigger", target: "proc/sysrq-trigger", readOnly: true})
 	}
+
 	bootID, err := os.ReadFile("proc/sys/kernel/random/uuid") // a new one tells kubelet of a reboot
 	if err != nil {
 		return err
@@ -142,6 +151,7 @@ func protectKernel() error {
 	for name, value := range kubeletSettings {
 		files[name] = value + "\n"
 	}
+
 	for name, value := range files {
 		if err := writeFile("run/sysctl/"+name, []byte(value), 0o644); err != nil {
 			return err

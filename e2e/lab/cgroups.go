@@ -40,10 +40,12 @@ func planCgroups(dir string) (cgroups, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	parents, err := parentCgroups(string(membership), mounts)
 	if err != nil {
 		return nil, err
 	}
+
 	groups := parents.child(filepath.Base(dir))
 	text, err := json.Marshal(groups)
 	if err != nil {

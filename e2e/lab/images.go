@@ -42,6 +42,7 @@ func findImages(bin string, v Version) (images, error) {
 		return images{}, fmt.Errorf("%w\nhint: make lab and make test-nodes build and install what the lab runs", err)
 	}
 	found := images{version: version[0]}
+
 	names, err := words(kubeadm, "config", "images", "list", "--kubernetes-version", found.version)
 	if err != nil {
 		return images{}, err
@@ -50,12 +51,14 @@ func findImages(bin string, v Version) (images, error) {
 	if err != nil {
 		return images{}, err
 	}
+
 	for _, name := range append(names, Busybox) {
 		found.all = append(found.all, describeImage(name, bin, v, applets))
 		if strings.Contains(name, "/pause:") {
 			found.pause = name
 		}
 	}
+
 	key, err := found.key()
 	found.cache = filepath.Join(home, "images-"+key)
 	return found, err
@@ -125,6 +128,7 @@ func (l *Lab) cacheImages(ctx context.Context) error {
 	if _, err := os.Stat(l.images.cache); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+
 	n := l.nodes[0]
 	if err := n.start(ctx); err != nil {
 		return err
@@ -132,12 +136,14 @@ func (l *Lab) cacheImages(ctx context.Context) error {
 	if err := n.importImages(ctx, l.images); err != nil {
 		return err
 	}
+
 	if _, err := n.Output(ctx, "systemctl stop containerd"); err != nil {
 		return err
 	}
 	if err := n.PowerOff(); err != nil {
 		return err
 	}
+
 	if err := os.Rename(n.Disk(containerdState), l.images.cache); err != nil {
 		return err
 	}

@@ -86,6 +86,7 @@ func (k Kubeadm) join(ctx context.Context, n, via *Node, printLine string) error
 	if err != nil {
 		return err
 	}
+
 	line = strings.TrimSpace(line) + " --patches=" + Patches
 	if k.Join != "" {
 		config, err := k.joinConfig(n.lab, strings.Fields(line))
@@ -97,6 +98,7 @@ func (k Kubeadm) join(ctx context.Context, n, via *Node, printLine string) error
 		}
 		line = "kubeadm join --config kubeadm-join.yaml"
 	}
+
 	if _, err := n.Output(ctx, line+ignored); err != nil {
 		return err
 	}

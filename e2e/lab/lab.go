@@ -45,6 +45,7 @@ func Start(ctx context.Context, bin string, v Version) (*Lab, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("the lab needs root")
 	}
+
 	l := &Lab{bin: bin, version: v}
 	for _, h := range hosts() {
 		l.nodes = append(l.nodes, &Node{host: h, lab: l})
@@ -54,6 +55,7 @@ func Start(ctx context.Context, bin string, v Version) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// While this lock is held, no other lab fills the cache, or takes the new directory for an abandoned one.
 	lock, err := lockHome()
 	if err != nil {
@@ -61,6 +63,7 @@ func Start(ctx context.Context, bin string, v Version) (*Lab, error) {
 	}
 	defer lock.Close()
 	removeAbandoned()
+
 	if err := l.open(); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -139,15 +142,18 @@ func startPart(cmd *exec.Cmd, logName string) (string, error) {
 		return "", err
 	}
 	defer log.Close()
+
 	r, w, err := os.Pipe()
 	if err != nil {
 		return "", err
 	}
 	defer r.Close()
+
 	cmd.Stdout, cmd.Stderr = w, log
 	if err := errors.Join(cmd.Start(), w.Close()); err != nil {
 		return "", err
 	}
+
 	pid, err := bufio.NewReader(r).ReadString('\n')
 	if err != nil {
 		reason, _ := io.ReadAll(io.NewSectionReader(log, 0, 1<<16))

@@ -107,6 +107,7 @@ func (l *Lab) DialContext(ctx context.Context, network, address string) (conn ne
 	if _, err := netip.ParseAddrPort(address); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", address, err)
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -123,6 +124,7 @@ func (l *Lab) DialContext(ctx context.Context, network, address string) (conn ne
 			runtime.UnlockOSThread()
 		}
 	}()
+
 	<-done
 	return conn, err
 }

@@ -23,6 +23,7 @@ func runSwitch(dir string) error {
 	if err := mountAll(tmpfs(filepath.Join(dir, "upper"), "755")); err != nil {
 		return err
 	}
+
 	if err := makeBridge(); err != nil {
 		return err
 	}
@@ -32,6 +33,7 @@ func runSwitch(dir string) error {
 	if err := announce(); err != nil {
 		return err
 	}
+
 	for { // the first process of a namespace collects its orphans
 		if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && !errors.Is(err, unix.EINTR) {
 			return fmt.Errorf("haproxy has ended: %w", err)

@@ -80,6 +80,7 @@ func (s system) install() error {
 			errs = append(errs, os.RemoveAll(name))
 		}
 	}
+
 	errs = append(errs,
 		mkdirs("/var/lib", "/var/log/journal", "/var/tmp", "/var/cache", "/var/backups", "/etc/kubernetes"),
 		os.Chmod("/root", 0o700),
@@ -89,6 +90,7 @@ func (s system) install() error {
 		writeFile("/root/.bashrc", []byte("[[ $- != *i* ]] || export TERM=xterm\n"), 0o644), // for a person's shell
 		fs.WalkDir(files, "files/root", s.installFile),
 	)
+
 	for name, target := range s.symlinks() {
 		errs = append(errs, os.RemoveAll(name), mkdirs(filepath.Dir(name)), os.Symlink(target, name))
 	}
@@ -116,12 +118,14 @@ func (s system) symlinks() map[string]string {
 		wants + "containerd.service": "/lib/systemd/system/containerd.service",
 		wants + "ssh.service":        "/lib/systemd/system/ssh.service",
 	}
+
 	for _, name := range maskedGenerators {
 		links["/etc/systemd/system-generators/systemd-"+name+"-generator"] = os.DevNull
 	}
 	for _, unit := range maskedUnits {
 		links[filepath.Join(unitDir, unit)] = os.DevNull
 	}
+
 	for _, program := range s.Version.programs() {
 		name := filepath.Base(program)
 		links["/usr/bin/"+name] = filepath.Join(programDir, name)

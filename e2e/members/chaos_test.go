@@ -116,10 +116,12 @@ func newChaosStory(seed uint64, rnd *rand.Rand) *chaosStory {
 	for i := range s.members {
 		s.target = append(s.target, fmt.Sprintf("m%d", i+1))
 	}
+
 	if s.members > 1 && rnd.IntN(2) == 0 {
 		s.dead, s.stopped = s.target[rnd.IntN(s.members)], rnd.IntN(3) == 0
 	}
 	s.chooseCommand(seed%5, rnd)
+
 	kinds := []string{kill, pause, isolate, cut, killEtcdha, killAndFree, secondOperator}
 	for range 3 + rnd.IntN(3) {
 		s.mishaps = append(s.mishaps, mishap{
@@ -132,6 +134,7 @@ func newChaosStory(seed uint64, rnd *rand.Rand) *chaosStory {
 		long := mishap{kind: failForLong, afterStep: rnd.IntN(3) > 0, host: rnd.IntN(60), stop: rnd.IntN(2) == 0}
 		s.mishaps = slices.Insert(s.mishaps, rnd.IntN(len(s.mishaps)), long)
 	}
+
 	if s.args[0] == "remove" { // it reports no steps, and is fast
 		for i := range s.mishaps {
 			s.mishaps[i].afterStep, s.mishaps[i].delay = false, s.mishaps[i].delay/8
@@ -145,12 +148,14 @@ func (s *chaosStory) chooseCommand(n uint64, rnd *rand.Rand) {
 	if n == 0 {
 		s.dead, s.stopped = "", false // no member can be added beside a dead one
 	}
+
 	victim := s.dead
 	if victim == "" {
 		victim = s.target[rnd.IntN(len(s.target))]
 	}
 	without := slices.DeleteFunc(slices.Clone(s.target), func(name string) bool { return name == victim })
 	first, second := fmt.Sprintf("m%d", s.members+1), fmt.Sprintf("m%d", s.members+2)
+
 	switch {
 	case n == 0:
 		s.args, s.target = []string{"add", first}, append(s.target, first)
@@ -174,6 +179,7 @@ func (s *chaosStory) command(t *testing.T, c *site) []string {
 	for _, m := range c.Members {
 		all = append(all, m.Name)
 	}
+
 	args := e2etest.With(c.on(all...), "member")
 	switch s.args[0] {
 	case "add":

@@ -42,12 +42,14 @@ func TestPasswordWithoutQuorum(t *testing.T) {
 	c := e2etest.StartCluster(t, "37", 2)
 	c.EnableAuth(t)
 	c.KillMember(c.Members[1])
+
 	dir := t.TempDir()
 	password, file := filepath.Join(dir, "password"), filepath.Join(dir, "s.db")
 	if err := os.WriteFile(password, []byte("the-root-password"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	survivor := e2etest.With(c.Flags()[1:], "--endpoints="+c.Members[0].ClientURL)
+
 	for _, command := range [][]string{{"snapshot", "save", file, "--emergency"}, {"member", "status"}, {"member", "list"}} {
 		var stderr string
 		wait.Until(t, "the survivor has no leader", func(context.Context) error {
@@ -60,6 +62,7 @@ func TestPasswordWithoutQuorum(t *testing.T) {
 			t.Errorf("%s:\n%s", strings.Join(command, " "), stderr)
 		}
 	}
+
 	e2etest.MustEtcdha(t, e2etest.With(survivor, "snapshot", "save", file, "--emergency")...)
 	if out := e2etest.MustEtcdha(t, e2etest.With(survivor, "member", "list")...); !strings.Contains(out, "m2") {
 		t.Errorf("member list:\n%s", out)

@@ -154,10 +154,12 @@ func makeCorrupt(t *testing.T, c *throwaway.Cluster, m *throwaway.Server, versio
 	t.Helper()
 	c.KillMember(m)
 	corrupt(t, filepath.Join(m.DataDir, "member/snap/db"))
+
 	key := "corrupt-check-time"
 	if version == "35" {
 		key = "experimental-" + key
 	}
+
 	config, err := os.OpenFile(filepath.Join(filepath.Dir(m.DataDir), "etcd.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -166,6 +168,7 @@ func makeCorrupt(t *testing.T, c *throwaway.Cluster, m *throwaway.Server, versio
 	if err == nil {
 		err = config.Close()
 	}
+
 	if err == nil {
 		err = c.StartMember(m)
 	}
@@ -213,14 +216,17 @@ func TestNoMajorityHoldsTheSameData(t *testing.T) {
 	if err := c.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "member", "move-leader", "m2")...)
 	untilCorrupt(t, c.Client)
+
 	for _, m := range c.Members {
 		_, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags(), "member", "remove", m.Name, "--apiservers=none")...)
 		if code != 11 || !strings.Contains(stderr, "found no majority of voters with the same data") {
 			t.Errorf("remove %s: exit %d\n%s", m.Name, code, stderr)
 		}
 	}
+
 	status := e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "member", "status")...)
 	if !strings.Contains(status, "compare the members with an older backup: etcdha snapshot verify ") {
 		t.Errorf("the status does not say how to find out:\n%s", status)

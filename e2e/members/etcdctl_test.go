@@ -20,17 +20,20 @@ func TestEndpointsAsEtcdctl(t *testing.T) {
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 3)
 	c.Fill(t)
+
 	for _, command := range []string{"endpoint status", "endpoint health", "endpoint hashkv", "endpoint hashkv --rev=3"} {
 		for _, form := range []string{"", "-w=simple", "-w=table", "-w=json", "-w=fields", "-w=fields --hex", "--cluster"} {
 			line := strings.Fields(command + " " + form)
 			t.Run(strings.Join(line, " "), func(t *testing.T) { printsAsEtcdctl(t, c.Flags(), line) })
 		}
 	}
+
 	// Only the line of an endpoint that does not answer is missing.
 	flags := e2etest.With(c.Flags()[1:], "--endpoints="+c.Members[0].ClientURL+",https://127.0.0.1:1", "--command-timeout=2s")
 	for _, line := range []string{"endpoint status", "endpoint status -w json", "endpoint health", "endpoint hashkv -w table"} {
 		t.Run(line+" without one", func(t *testing.T) { printsAsEtcdctl(t, flags, strings.Fields(line)) })
 	}
+
 	_, stderr, _ := e2etest.Etcdha(t, e2etest.With(flags, "endpoint", "status")...)
 	if !strings.Contains(stderr, "Failed to get the status of endpoint https://127.0.0.1:1 (connection refused)\n") || !strings.Contains(stderr, "\nhint: is etcd running") {
 		t.Errorf("stderr does not name the failed endpoint and the reason:\n%s", stderr)
@@ -85,6 +88,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 3)
 	c.Fill(t)
+
 	finished := regexp.MustCompile(`(?m)^Finished defragmenting etcd member\[(.*)\]\. took [0-9.]+(µs|ms|s)$`)
 	var all []string
 	for _, m := range c.Members {
@@ -97,6 +101,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 		}
 		return status.RaftTerm
 	}
+
 	var leader, out string
 	wait.Until(t, "the only election is the move of the leader", func(context.Context) error {
 		before := term()
@@ -105,6 +110,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 		now := term()
 		return wait.That(now <= before+1, "the term went from %d to %d", before, now)
 	})
+
 	var done []string
 	for _, match := range finished.FindAllStringSubmatch(out, -1) {
 		done = append(done, match[1])
@@ -115,6 +121,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	if lines := strings.Count(out, "\n"); lines != 3 {
 		t.Errorf("got %d lines, want 3:\n%s", lines, out)
 	}
+
 	out = e2etest.MustEtcdha(t, e2etest.With(c.Flags()[1:], "defrag", "--endpoints="+all[1])...)
 	if match := finished.FindStringSubmatch(out); match == nil || match[1] != all[1] {
 		t.Errorf("want %s to be defragmented:\n%s", all[1], out)
@@ -122,6 +129,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	if lines := strings.Count(out, "\n"); lines != 1 {
 		t.Errorf("got %d lines, want 1:\n%s", lines, out)
 	}
+
 	c.KillMember(c.Members[2])
 	stdout, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags()[1:], "defrag", "--endpoints="+all[0])...)
 	e2etest.ExpectExit(t, code, 11, stderr)

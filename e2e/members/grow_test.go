@@ -27,6 +27,7 @@ func growAndShrink(t *testing.T, version string) {
 	onStep := s.automation(t)
 	w := s.write()
 	w.flows(t)
+
 	for i, name := range []string{"m2", "m3", "m4", "m5"} {
 		out := s.etcdha(t, "m1", "member", "add", name, "--peer-urls="+s.host(name).PeerURL, "--wait=1m", "--on-step="+onStep)
 		if !strings.Contains(out, "ETCD_INITIAL_CLUSTER_STATE=\"existing\"") || !strings.Contains(out, s.id(name)) {
@@ -36,6 +37,7 @@ func growAndShrink(t *testing.T, version string) {
 			t.Fatalf("%d voters after %s", got, name)
 		}
 	}
+
 	for left := 4; left >= 1; left-- {
 		leader := s.leader()
 		s.etcdha(t, s.follower(), "member", "remove", leader)
@@ -44,6 +46,7 @@ func growAndShrink(t *testing.T, version string) {
 		}
 		endsInOrder(t, s.host(leader))
 	}
+
 	w.flows(t)
 	w.stop(t)
 	if w.gap > e2etest.LongestGap {
@@ -55,6 +58,7 @@ func growAndShrink(t *testing.T, version string) {
 func (s *site) automation(t *testing.T) (onStep string) {
 	dir := t.TempDir()
 	stop, done := make(chan struct{}), make(chan struct{})
+
 	go func() {
 		defer close(done)
 		var joining []stepEvent // an etcd that cannot join exits; it is started again, as by systemd
@@ -73,6 +77,7 @@ func (s *site) automation(t *testing.T) (onStep string) {
 			}
 		}
 	}()
+
 	t.Cleanup(func() { close(stop); <-done })
 	return fmt.Sprintf("cat > %[1]s/$$ && mv %[1]s/$$ %[1]s/$$.json", dir)
 }

@@ -124,6 +124,7 @@ func (s *site) untilDone(t *testing.T, args ...string) (steps []string) {
 	seen := filepath.Join(t.TempDir(), "events")
 	host := s.leader()
 	args = e2etest.With(s.on(host), e2etest.With(args, fmt.Sprintf("--on-step=cat >> %s; kill -9 $PPID", seen))...)
+
 	for range most {
 		cmd := exec.CommandContext(t.Context(), e2etest.Tool("etcdha"), args...)
 		out, err := cmd.CombinedOutput()

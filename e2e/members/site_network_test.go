@@ -75,10 +75,12 @@ func (n *network) connect(conn net.Conn, from string) {
 	if err != nil {
 		return
 	}
+
 	if !n.join(conn, from, port) {
 		return
 	}
 	defer n.leave(conn)
+
 	peer, err := net.Dial("tcp", "127.0.0.1:"+port)
 	if err != nil {
 		return
@@ -87,6 +89,7 @@ func (n *network) connect(conn net.Conn, from string) {
 	if _, err := io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n"); err != nil {
 		return
 	}
+
 	go func() {
 		_, _ = io.Copy(peer, reader)
 		_ = peer.Close()

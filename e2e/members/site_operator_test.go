@@ -19,6 +19,7 @@ import (
 func (s *site) operate() (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var done sync.WaitGroup
+
 	done.Go(func() {
 		var last []*pb.Member // used while no member answers; a learner never does
 		for ctx.Err() == nil {
@@ -38,6 +39,7 @@ func (s *site) operate() (stop func()) {
 			}
 		}
 	})
+
 	stop = func() { cancel(); done.Wait() }
 	s.t.Cleanup(stop)
 	return stop

@@ -42,6 +42,7 @@ func newSite(t *testing.T, version string, members, hosts int) *site {
 		t: t, version: version, net: newNetwork(t),
 		paused: make(map[string]bool), down: make(map[string]bool), life: make(map[string]uint64), clients: make(map[string]*clientv3.Client),
 	}
+
 	dir := t.TempDir()
 	c, err := throwaway.New(throwaway.Options{
 		Parent: dir, Members: members, Command: e2etest.EtcdCommand(need.Built(t, "etcd"+version+"/etcd")),
@@ -52,9 +53,11 @@ func newSite(t *testing.T, version string, members, hosts int) *site {
 	}
 	s.Cluster = c
 	t.Cleanup(s.close)
+
 	for _, m := range c.Members {
 		s.net.know(m.Name, m.PeerURL)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if err := c.Start(ctx); err != nil {
@@ -63,6 +66,7 @@ func newSite(t *testing.T, version string, members, hosts int) *site {
 	for _, m := range s.members() {
 		s.life[m.Name] = m.ID
 	}
+
 	for i := members; i < hosts; i++ {
 		m, err := c.NewMember(fmt.Sprintf("m%d", i+1))
 		if err != nil {

@@ -117,9 +117,11 @@ func (w *traffic) stop(t *testing.T) {
 	w.cancel()
 	w.done.Wait()
 	w.gap = max(w.gap, time.Since(w.last))
+
 	if len(w.lost) > 0 || w.written == 0 {
 		t.Errorf("%d acknowledged writes, of which were lost: %q", w.written, w.lost)
 	}
+
 	for writer := range w.acked {
 		var resp *clientv3.GetResponse
 		wait.Until(t, "the cluster can be read", func(ctx context.Context) error {
@@ -140,5 +142,6 @@ func (w *traffic) stop(t *testing.T) {
 			}
 		}
 	}
+
 	t.Logf("%d acknowledged writes, none lost; the longest time without one was %v", w.written, w.gap.Round(time.Millisecond))
 }

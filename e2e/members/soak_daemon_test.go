@@ -38,6 +38,7 @@ func newSoakDaemon(t *testing.T, s *soak) *soakDaemon {
 	dir := t.TempDir()
 	d := &soakDaemon{t: t, s: s, config: filepath.Join(dir, "etcdha.yaml"), socket: filepath.Join(dir, "sock"), spool: filepath.Join(dir, "spool"),
 		said: filepath.Join(dir, "log"), identity: filepath.Join(dir, "identity.txt")}
+
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +51,7 @@ func newSoakDaemon(t *testing.T, s *soak) *soakDaemon {
 	if err := os.Mkdir(d.spool, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", d.socket)
 	}
@@ -64,6 +66,7 @@ func (d *soakDaemon) start() {
 	if d.runs() {
 		return
 	}
+
 	if err := os.WriteFile(d.config, []byte(d.s.config(soakEvery, soakKeep)), 0o600); err != nil {
 		d.t.Fatal(err)
 	}
@@ -72,15 +75,18 @@ func (d *soakDaemon) start() {
 		d.t.Fatal(err)
 	}
 	defer log.Close()
+
 	cmd := exec.Command(e2etest.Tool("etcdha"), e2etest.With([]string{"daemon", "--config=" + d.config, "--instance=soak", "--grace=10s"}, e2etest.BriefLease...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		d.t.Fatal(err)
 	}
+
 	ended := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(ended) }()
 	d.cmd, d.ended, d.starts = cmd, ended, d.starts+1
 	d.s.alone = len(d.s.figures)
+
 	d.s.until("the daemon answers", func(context.Context) error {
 		_, err := d.metrics()
 		return err
@@ -172,6 +178,7 @@ func (d *soakDaemon) wellSince(moment time.Time) error {
 	if err != nil {
 		return err
 	}
+
 	began := float64(moment.UnixMilli()) / 1000
 	for _, job := range soakJobs {
 		successful := m[ofJob("last_run_successful", job)]
@@ -180,6 +187,7 @@ func (d *soakDaemon) wellSince(moment time.Time) error {
 			return fmt.Errorf("the last run of %s started at %.3f with success %v, want a success after %.3f", job, started, successful, began)
 		}
 	}
+
 	for _, name := range []string{`store_up{cluster="production",store="s3"}`, `store_up{cluster="production",store="dir"}`, `cluster_up{cluster="production"}`, "config_last_load_successful"} {
 		if value := m["etcdha_"+name]; value != 1 {
 			return fmt.Errorf("%s is %v", name, value)

@@ -52,6 +52,7 @@ func (s *soak) endsWell() {
 			s.t.Errorf("the daemon has said %q\n%s", word, s.daemon.lastWords())
 		}
 	}
+
 	records := s.records()
 	stores := s.stores()
 	for _, store := range stores {
@@ -59,6 +60,7 @@ func (s *soak) endsWell() {
 		s.recorded(store, records)
 		s.leftNothing(store)
 	}
+
 	s.restores(stores)
 	if left, err := filepath.Glob(filepath.Join(s.daemon.spool, "etcdha-throwaway-*")); err != nil || len(left) > 0 {
 		s.t.Errorf("left in the spool: %v, %v", left, err)
@@ -74,9 +76,11 @@ func (s *soak) listed(store *soakStore) {
 		Revision       int64
 	}
 	e2etest.Unmarshal(s.t, e2etest.MustEtcdha(s.t, "snapshot", "list", "--store="+store.URL, "--cluster="+soakCluster, "-w=json"), &rows)
+
 	if len(rows) == 0 {
 		s.t.Fatalf("%s: there is no backup", store.name)
 	}
+
 	for _, row := range rows {
 		if row.Unreadable != "" {
 			s.t.Errorf("%s: %s cannot be read: %s", store.name, row.ID, row.Unreadable)
@@ -102,6 +106,7 @@ func (s *soak) records() []soakRecord {
 	s.t.Helper()
 	bucket := s.t.TempDir()
 	e2etest.Download(s.t, s.server, soakBucket, soakPrefix+"/"+soakCluster+"/jobs/snapshot", bucket)
+
 	bySlot := make(map[string]soakRecord)
 	for _, dir := range []string{bucket, filepath.Join(s.dir, soakCluster, "jobs/snapshot")} {
 		files, err := filepath.Glob(filepath.Join(dir, "*.json"))
@@ -120,6 +125,7 @@ func (s *soak) records() []soakRecord {
 			bySlot[filepath.Base(name)] = r
 		}
 	}
+
 	var all []soakRecord
 	for _, r := range bySlot {
 		all = append(all, r)
@@ -172,6 +178,7 @@ func (s *soak) leftNothing(store *soakStore) {
 	if kills := s.struck.of[killDaemon]; len(left) > 3*kills { // a save, a report and a record at a time
 		s.t.Errorf("%s: after %d kills there is left %q", store.name, kills, left)
 	}
+
 	opened, err := store.open(store.URL)
 	if err != nil {
 		s.t.Fatal(err)
@@ -180,6 +187,7 @@ func (s *soak) leftNothing(store *soakStore) {
 	if !ok {
 		s.t.Fatalf("%s: nobody can sweep it", store.name)
 	}
+
 	later := func() time.Time { return time.Now().Add(25 * time.Hour) }
 	c := &snapshot.Catalog{Store: clockless{opened, sweeper}, Cluster: soakCluster, Now: later}
 	plan, err := c.PlanPrune(s.t.Context(), retention.Policy{Last: 1000}, later())
@@ -189,6 +197,7 @@ func (s *soak) leftNothing(store *soakStore) {
 	if err != nil {
 		s.t.Errorf("%s: prune a day later: %v", store.name, err)
 	}
+
 	if still := store.unfinished(s.t); len(still) > 0 {
 		s.t.Errorf("%s: after a prune there is left %q", store.name, still)
 	}
@@ -206,11 +215,13 @@ func (s *soak) restores(stores []*soakStore) {
 			commands = append(commands, []string{id, "--store=" + store.URL, "--cluster=" + soakCluster, "--identity=" + s.daemon.identity})
 		}
 	}
+
 	s.rnd.Shuffle(len(commands), func(i, j int) { commands[i], commands[j] = commands[j], commands[i] })
 	rehearsed := len(commands)
 	if *soakFor < time.Minute {
 		rehearsed = min(rehearsed, some)
 	}
+
 	var restoring sync.WaitGroup
 	turns := make(chan struct{}, atOnce)
 	for i, args := range commands {
@@ -227,5 +238,6 @@ func (s *soak) restores(stores []*soakStore) {
 		})
 	}
 	restoring.Wait()
+
 	s.t.Logf("%d backups are listed, %d of them were rehearsed, the others verified", len(commands), rehearsed)
 }

@@ -50,6 +50,7 @@ func (s *soak) goWrong() {
 	const most = 5
 	var play []moment
 	drawn := make(map[string]bool)
+
 	for range most {
 		kind := s.draw(&s.deck, soakKinds)
 		delay := time.Duration(s.rnd.IntN(3000)) * time.Millisecond
@@ -61,6 +62,7 @@ func (s *soak) goWrong() {
 		drawn[kind] = true
 		play = append(play, moment{delay, func() { s.struck.add(name); begin() }}, moment{delay + lasts, heal})
 	}
+
 	slices.SortStableFunc(play, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
 	start := time.Now()
 	for _, m := range play {

@@ -36,6 +36,7 @@ func (s *soak) look() figures {
 	s.t.Helper()
 	const most, enough = 60, 4
 	var idle, busy figures
+
 	for looks, idles := 0, 0; looks < most && idles < enough; looks++ {
 		m, err := s.daemon.metrics()
 		if err != nil {
@@ -50,6 +51,7 @@ func (s *soak) look() figures {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
+
 	if idle == (figures{}) {
 		return busy
 	}
@@ -74,8 +76,10 @@ func (s *soak) flat() {
 	if short {
 		of, third = s.figures, 1
 	}
+
 	first, last := median(of[:third]), median(of[len(of)-third:])
 	s.t.Logf("at first %s; in the end %s", first, last)
+
 	// At one moment ten idle connections to S3 (the SDK's limit) are twenty goroutines, and a run that
 	// begins has as many and a few more, beside its streams from members. The heap may be twice what
 	// lives. Medians of many moments see little of that: 130 rehearsals and 500 runs of other jobs in
@@ -84,6 +88,7 @@ func (s *soak) flat() {
 	if short {
 		moreGoroutines, moreFiles = 60, 25
 	}
+
 	if last.goroutines > first.goroutines+moreGoroutines || last.files > first.files+moreFiles {
 		s.t.Errorf("goroutines or files grow: at first %s, in the end %s", first, last)
 	}
@@ -116,6 +121,7 @@ func (s *soak) report() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	done := &tally{of: make(map[string]int)}
 	for _, run := range soakRun.FindAllStringSubmatch(string(said), -1) {
 		if run[2] != "health" {
@@ -124,6 +130,7 @@ func (s *soak) report() {
 	}
 	s.t.Logf("%d starts of the daemon, %d acknowledged writes; runs%s", s.daemon.starts, s.writes.total(), done)
 	s.t.Logf("what went wrong%s", s.struck)
+
 	// A loaded machine has its part in how many there are: a fifth of what an idle one does is enough.
 	least := max(1, int(4*soakFor.Minutes()))
 	if soakFor.Minutes() >= 15 { // which somebody asks for to see hundreds

@@ -38,6 +38,7 @@ func (s *site) rewrite() *soakWrites {
 	s.t.Helper()
 	w := &soakWrites{}
 	rnd := rand.New(rand.NewPCG(3, 4))
+
 	for first := 0; first < soakKeys; first += 100 {
 		var ops []clientv3.Op
 		for i := range 100 {
@@ -49,6 +50,7 @@ func (s *site) rewrite() *soakWrites {
 			return s.client("m1").Txn(ctx).Then(ops...).Commit()
 		})
 	}
+
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var writing sync.WaitGroup
 	writing.Go(func() { w.run(ctx, s, rnd) })

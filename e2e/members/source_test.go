@@ -64,6 +64,7 @@ func corrupt(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = db.Update(func(tx *bolt.Tx) error {
 		bucket := tx.Bucket([]byte("key"))
 		cursor, word := bucket.Cursor(), []byte("compaction")
@@ -78,6 +79,7 @@ func corrupt(t *testing.T, file string) {
 		changed[bytes.LastIndex(changed, word)] ^= 1
 		return bucket.Put(append([]byte{}, key...), changed)
 	})
+
 	if err == nil {
 		err = db.Close()
 	}
@@ -169,6 +171,7 @@ func startExtra(t *testing.T, c *e2etest.Cluster, name, state, others string) (p
 	if others != "" {
 		initial += "," + others
 	}
+
 	dir := t.TempDir()
 	cert, key, ca := filepath.Join(c.Dir, "member.crt"), filepath.Join(c.Dir, "member.key"), filepath.Join(c.Dir, "ca.crt")
 	args := []string{
@@ -178,6 +181,7 @@ func startExtra(t *testing.T, c *e2etest.Cluster, name, state, others string) (p
 		"--cert-file=" + cert, "--key-file=" + key, "--trusted-ca-file=" + ca, "--client-cert-auth",
 		"--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + ca, "--peer-client-cert-auth",
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {

@@ -84,16 +84,19 @@ func (s *storm) blow(mishaps []mishap) {
 func (s *storm) runOnce() bool {
 	s.turn.Lock()
 	defer s.turn.Unlock()
+
 	args := s.command
 	if !slices.Contains(args, "remove") { // remove starts no member
 		args = e2etest.With(args, "--on-step=cat >> "+s.events)
 	}
+
 	cmd := exec.Command(e2etest.Tool("etcdha"), args...)
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if !s.start(cmd) {
 		return false
 	}
+
 	_ = cmd.Wait()
 	s.ended("etcdha", cmd, out.String())
 	if cmd.ProcessState.ExitCode() == 0 || isRemoved(out.String()) {
@@ -180,9 +183,11 @@ func (s *storm) happen(m mishap) {
 	if len(hosts) == 0 {
 		return // no healthy host is left
 	}
+
 	host := hosts[m.host%len(hosts)]
 	s.say("%s %s, %s", m.kind, host, s.during())
 	s.struck.add(m.kind + " " + s.during())
+
 	var heal func()
 	switch m.kind {
 	case killEtcdha, killAndFree:
@@ -210,6 +215,7 @@ func (s *storm) happen(m mishap) {
 		s.c.net.cutLink(host, other)
 		heal = s.c.net.heal
 	}
+
 	s.healing.Go(func() { time.Sleep(m.lasts); heal() })
 }
 

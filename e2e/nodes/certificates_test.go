@@ -68,12 +68,14 @@ func (n *node) hasRenewed(server string) {
 		}
 		return nil
 	})
+
 	config := n.read("/etc/kubernetes/kubelet.conf")
 	for _, want := range []string{"server: " + server, "user: system:node:" + n.name, "client-certificate: " + kubeletCertificate} {
 		if !strings.Contains(config, want+"\n") {
 			n.t.Errorf("kubelet.conf lacks %q:\n%s", want, config)
 		}
 	}
+
 	n.cluster.until("the administrator reaches the API", func() error { return n.run("kubectl get --raw=/readyz").err() })
 }
 

@@ -31,21 +31,25 @@ func newAttempts(s *site, seed uint64) *attempts {
 	names := hostNames[:pick(random, 1, 2, 3, 3, 3, 3)]
 	a := &attempts{disaster: beforeDisaster(s, random, names), file: "/share/backup.db", usesFile: random.IntN(2) == 0}
 	a.isKubernetes = len(a.writes) > 3
+
 	a.work() // without Kubernetes, only a lower revision shows a loss
 	a.save(store)
 	a.saved = slices.Clone(a.writes)
 	a.members[0].must(fmt.Sprintf("rm -f %[1]s; etcdha snapshot get latest %[1]s --store=%s", a.file, store))
 	a.work()
+
 	common := pick(random, healthy, wiped, wiped, damaged, stopped)
 	for _, n := range a.members {
 		a.fates[n] = pick(random, common, common, pick(random, healthy, stopped, wiped, damaged))
 		a.logf("%s is %s", n.name, a.fates[n])
 	}
 	a.strike()
+
 	for range pick(random, 1, 1, 1, 2) {
 		a.try()
 		a.keepWriting()
 	}
+
 	a.at, a.hosts = a.node(laptop), slices.Clone(names)
 	if random.IntN(3) == 0 {
 		a.at = pick(random, a.members...)
@@ -61,9 +65,11 @@ func (a *attempts) try() {
 	hosts := slices.Clone(a.members)
 	a.random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	hosts = hosts[:pick(a.random, 1, 1+a.random.IntN(len(hosts)), len(hosts))]
+
 	const empty, editUnit = "rm -rf /var/lib/etcd; ", "sed -i 's/--log-level=error/& %s/' " + etcdUnitFile
 	restore := empty + "etcdutl snapshot restore " + a.file + " --data-dir=/var/lib/etcd"
 	kind := pick(a.random, "old ids", "new ids", "right flags", "default flags", "force", "rename")
+
 	atOnce(killEtcd, hosts...)
 	for _, n := range hosts {
 		a.logf("first attempt on %s: %s", n.name, kind)
@@ -145,6 +151,7 @@ func (a *attempts) obey(line string, r result) string {
 	limited := func(printed string) string {
 		return strings.ReplaceAll(printed, "etcdha recover", fmt.Sprintf("timeout %.0f etcdha recover --yes", recoveryLimit.Seconds()))
 	}
+
 	switch consent := found(` --lose-after \S+`); {
 	case found("remove that setting") != "":
 		for _, place := range regexp.MustCompile(`(w\d):(/\S+)`).FindAllStringSubmatch(r.stderr, -1) {
@@ -213,6 +220,7 @@ func (a *attempts) checkEnd(done result) {
 	if strings.Count(tables[len(tables)-1], " serves, ") != len(a.members) {
 		a.t.Fatal("it has ended, and not all hosts serve")
 	}
+
 	served := make(map[string][]string)
 	for _, n := range a.members {
 		lost, _ := a.lostOn(n)
@@ -233,6 +241,7 @@ func (a *attempts) checkEnd(done result) {
 	if len(served) > 1 {
 		a.t.Fatalf("the hosts serve different data: %v", served)
 	}
+
 	key := fmt.Sprint(writtenPrefix, "last")
 	a.writes = []acknowledged{{key: key, revision: a.put(key, nil)}}
 	for _, n := range a.members {

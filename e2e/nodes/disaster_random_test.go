@@ -31,6 +31,7 @@ func TestRandomDisasters(t *testing.T) {
 	t.Parallel()
 	var played atomic.Int64
 	var sites sync.WaitGroup
+
 	for i := range *disasterSites {
 		sites.Go(func() {
 			t.Run(fmt.Sprint("site", i), func(t *testing.T) {
@@ -47,6 +48,7 @@ func TestRandomDisasters(t *testing.T) {
 			})
 		})
 	}
+
 	sites.Wait()
 }
 
@@ -111,12 +113,14 @@ func newDisaster(s *site, seed uint64) *disaster {
 	if isOld := random.IntN(3) > 0; isOld {
 		d.work()
 	}
+
 	common := pick(random, healthy, healthy, wiped, wiped, damaged, stopped) // hosts often fail alike
 	for _, n := range d.members {
 		d.fates[n] = pick(random, common, pick(random, healthy, off, rebooted, stopped, wiped, damaged, cutOff, refusing, foreign))
 		d.logf("%s is %s", n.name, d.fates[n])
 	}
 	d.strike()
+
 	d.store, d.at, d.hosts = pick(random, store, store, store, store, foreignStore, ""), d.node(laptop), slices.Clone(names)
 	if own := d.with(healthy, rebooted, stopped, wiped, damaged); len(own) > 0 && random.IntN(2) == 0 {
 		d.at, d.hosts = pick(random, own...), nil
@@ -142,6 +146,7 @@ func (d *disaster) strike() {
 		d.fellBehind = time.Now()
 		d.work()
 	}
+
 	atOnce(killEtcd, victims...)
 	for _, n := range d.members {
 		switch d.fates[n] {
@@ -163,6 +168,7 @@ func (d *disaster) strike() {
 		case healthy, stopped:
 		}
 	}
+
 	for _, n := range d.with(rebooted) {
 		n.powerOn()
 	}

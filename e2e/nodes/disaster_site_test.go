@@ -116,11 +116,13 @@ func (s *site) install(ca *pkitest.CA, names ...string) *installation {
 	for _, name := range names {
 		in.members = append(in.members, s.clean(name))
 	}
+
 	for _, n := range in.members {
 		n.issue(ca, "server", n.address)
 		n.issue(ca, "peer", n.address)
 		n.write(etcdUnitFile, unitOf(n, "new", in.members...))
 	}
+
 	atOnce("systemctl enable --now etcd", in.members...)
 	for _, n := range in.members {
 		s.until(n.name+" serves", func() error {

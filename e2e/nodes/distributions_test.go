@@ -125,12 +125,14 @@ func (d distribution) refusesChanges(hosts []*node) {
 	for _, n := range hosts {
 		n.eventually(fmt.Sprintf("etcdha member status | grep -E '^%d voters?, %[1]d (healthy|connected)'", len(hosts)))
 	}
+
 	for _, command := range []string{"member remove w1 --yes", "member guard --yes", "host stop etcd", "host set-aside", "recover --dry-run"} {
 		last.prints("etcdha "+command, 11, "manages etcd on this host", d.ownWay)
 	}
 	// The example of k3s also fits RKE2: the comparison ignores words with a digit.
 	manual.Shows(last.t, "docs/"+d.page, "etcdha host set-aside", last.prints("etcdha host set-aside", 11))
 	last.prints("etcdha host restore s.db", 11, "is running")
+
 	last.must("systemctl stop " + d.unit)
 	last.prints("etcdha member join --endpoints="+clientURLs(first), 11, d.ownWay)
 	if first != last {
@@ -138,6 +140,7 @@ func (d distribution) refusesChanges(hosts []*node) {
 		const down = " fails: API, etcd, controllers and scheduler DOWN"
 		first.prints("etcdha audit --only etcd-quorum --fail-on fail", 13, d.ownWay, "If w1"+down, "If "+hosts[1].address+down)
 	}
+
 	last.must("systemctl start " + d.unit)
 	last.eventually(ctl + "endpoint health")
 }

@@ -60,6 +60,7 @@ func TestLab(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)
 	cp1, w1 := c.boot("cp1"), c.boot("w1")
+
 	w1.write("/etc/kept", "on the root\n")
 	w1.write("/var/kept", "on the disk\n")
 	sleeper := w1.start("sleep 600")
@@ -69,10 +70,12 @@ func TestLab(t *testing.T) {
 	}
 	_, err := os.Stat(w1.disk("/var/kept"))
 	expect.NoError(t, err)
+
 	w1.powerOn()
 	if got := cp1.must("ssh w1 cat /etc/kept /var/kept"); got != "on the root\non the disk\n" {
 		t.Errorf("after a power cut, the files have %q", got)
 	}
+
 	w1.destroy()
 	c.boot("w1").must("test ! -e /etc/kept; test ! -e /var/kept; type etcdha age age-keygen kubectl helm etcd etcdctl")
 	if got := w1.read("/etc/hostname"); got != "w1\n" {

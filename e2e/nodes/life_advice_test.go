@@ -39,15 +39,18 @@ func (l *life) loseNode() *node {
 	if i, last := slices.IndexFunc(l.members, isActive), len(l.members)-1; l.perhaps() || *losesActive {
 		l.members[i], l.members[last] = l.members[last], l.members[i]
 	}
+
 	successor, n, began := l.newHost(), l.takeMember(), time.Now()
 	wasActive := isActive(n)
 	n.powerOff()
 	alert := l.awaitAlert(n.name + " is lost for good")
+
 	took := alert.Time.Sub(began)
 	l.logf("RESULT: the alert came after %.0f s; the node had the active daemon: %t", took.Seconds(), wasActive)
 	if took > deadNodeLimit {
 		l.t.Errorf("the death of %s was reported after %v", n.name, took)
 	}
+
 	advice := alert.Hint
 	if l.perhaps() {
 		advice = l.members[0].run("etcdha status").stdout
@@ -87,6 +90,7 @@ func (l *life) nodeReturns() {
 	l.awaitSavedMembers()
 	n := l.loseNode()
 	l.isProtected()
+
 	began := time.Now()
 	n.powerOn()
 	ofNode := func() []notify.Event {
@@ -95,6 +99,7 @@ func (l *life) nodeReturns() {
 	l.until("the node says that it has left", func() error { return wait.That(len(ofNode()) > 0, "it has sent nothing") })
 	const longestDelay = 100 * time.Second // of an alert about etcd
 	l.until("a false alert has had its time", func() error { return wait.That(time.Since(began) > longestDelay, "not yet") })
+
 	line := find(l.t, `etcdha member remove .*`, ofNode()[0].Hint)
 	for _, asked := range []string{"etcdha recover --yes", "etcdha status", "etcdha member status"} {
 		r := n.run(asked)
@@ -104,10 +109,12 @@ func (l *life) nodeReturns() {
 		}
 	}
 	n.prints("etcdha member join --endpoints="+clientURLs(l.members[0]), 11, " "+n.address+" --ssh --control-plane")
+
 	l.members[0].types(line)
 	if sent, alerts := ofNode(), l.alertsSince(began); len(sent) != 1 || len(alerts) > 0 {
 		l.t.Errorf("want one notice and no alert, got %+v and %+v", sent, alerts)
 	}
+
 	n.hasRetired()
 	l.retired = append(l.retired, n)
 	l.members[0].eventually(upgradePlan)

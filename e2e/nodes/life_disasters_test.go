@@ -26,19 +26,23 @@ func (l *life) fillDisk() {
 	at, full := l.members[0], l.members[1]
 	const ids = "etcdha member list | cut -d , -f 1"
 	before := slices.Sorted(strings.FieldsSeq(at.must(ids)))
+
 	// Without the space that etcd has reserved for its WAL, the next writes fail, also after each restart.
 	full.must(`etcdha host stop etcd; mv /var/lib/etcd/member .; rm -f member/wal/*.tmp
 mount -t tmpfs -o size=400m,mode=700 tmpfs /var/lib/etcd; cp -a --sparse=always member /var/lib/etcd; rm -r member
 ! cat /dev/zero >/var/lib/etcd/filler; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests`)
 	full.etcdHasEnded("no space left")
+
 	l.notice()
 	refusal := l.members[0].prints("etcdha recover --yes", 1, "0 B free", "/var/lib/etcd")
 	at.lists(ids, before...)
+
 	full.must("rm /var/lib/etcd/filler")
 	l.recover("etcdha recover")
 	if !strings.Contains(refusal, "data damaged") { // a failed start can cut off the WAL
 		at.lists(ids, before...)
 	}
+
 	// A tmpfs would not outlast a reboot.
 	full.must("etcdha host stop etcd; mv /var/lib/etcd/member .; umount /var/lib/etcd; mv member /var/lib/etcd; etcdha host start etcd")
 }

@@ -48,15 +48,18 @@ type command struct {
 func (n *node) start(line string) *command {
 	ctx, cancel := context.WithTimeout(n.t.Context(), commandLimit)
 	var stdout, stderr strings.Builder
+
 	script := "export GOGC=300; " + line // saves a third of the CPU of a short command
 	if n.usesSudo {
 		script = "runuser -u admin -- sudo KUBECONFIG=$KUBECONFIG bash -c '" + strings.ReplaceAll(script, "'", `'\''`) + "'"
 	}
 	cmd := n.host.Command(ctx, script)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+
 	c := &command{ended: make(chan struct{})}
 	began := time.Now()
 	err := cmd.Start()
+
 	go func() {
 		defer close(c.ended)
 		defer cancel()

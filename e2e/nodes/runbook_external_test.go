@@ -117,16 +117,19 @@ func (b *book) loseHosts() {
 	for _, n := range b.members {
 		n.destroy()
 	}
+
 	cp1 := b.apiservers[0]
 	b.spare = []*node{cp1.cluster.bootEtcdHost("w4", cp1), cp1.cluster.bootEtcdHost("w5", cp1)}
 	// The printed manifest has the image of the etcd project. The other host gets a unit.
 	b.spare[0].runKubeletAlone()
 	b.spare[0].must(`ctr -n k8s.io images tag $(ctr -n k8s.io images ls -q | grep /etcd:) registry.k8s.io/etcd:v$(etcd --version | sed -n 's/etcd Version: //p')`)
 	b.known = strings.NewReplacer("10.0.0.11", b.spare[0].address)
+
 	steps := b.take("All etcd hosts are lost")
 	for _, step := range steps[:len(steps)-1] {
 		b.typeStep(step, nil)
 	}
+
 	for _, n := range b.apiservers { // as the last step says
 		n.serves(b.spare[0])
 	}

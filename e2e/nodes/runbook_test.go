@@ -86,6 +86,7 @@ func (b *book) typeStep(step bookStep, lost []*node) string {
 			typed[len(typed)-1].wait()
 		}
 	}
+
 	for _, c := range typed {
 		expect.NoError(b.members[0].t, c.wait().err())
 	}

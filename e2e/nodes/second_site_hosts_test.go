@@ -32,6 +32,7 @@ func startSiteStore(n *node) string {
 	expect.NoError(n.t, os.WriteFile(n.disk("/root/versitygw"), server, 0o700))
 	n.write("iam/users.json", fmt.Sprintf(`{"accessAccounts": {%q: {"access": %[1]q, "secret": %q, "role": "user"}}}`, siteReader, siteReaderSecret))
 	n.runStore(siteWriterSecret)
+
 	endpoint := "http://" + n.address + ":7070"
 	client := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: &endpoint, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider(siteWriter, siteWriterSecret, ""),
@@ -41,6 +42,7 @@ func startSiteStore(n *node) string {
 		_, err := client.CreateBucket(n.t.Context(), &s3.CreateBucketInput{Bucket: aws.String("backups")})
 		return err
 	})
+
 	_, err = client.PutBucketPolicy(n.t.Context(), &s3.PutBucketPolicyInput{Bucket: aws.String("backups"), Policy: aws.String(`{"Statement": [{"Effect": "Allow",
 		"Principal": {"AWS": ["` + siteReader + `"]}, "Action": ["s3:ListBucket", "s3:GetObject"], "Resource": ["arn:aws:s3:::backups", "arn:aws:s3:::backups/*"]}]}`)})
 	expect.NoError(n.t, err)

@@ -164,6 +164,7 @@ func writeAndRemember(n *node) (stop func() []rememberedWrite) {
 	config.Proxy = http.ProxyURL(nil) // not that of the machine
 	client, err := rest.HTTPClientFor(config)
 	expect.NoError(n.t, err)
+
 	ctx, cancel := context.WithCancel(n.t.Context())
 	create := func() (w rememberedWrite, ok bool) {
 		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, config.Host+"/api/v1/namespaces/default/configmaps", strings.NewReader(`{"metadata":{"generateName":"written-"}}`))
@@ -177,6 +178,7 @@ func writeAndRemember(n *node) (stop func() []rememberedWrite) {
 		ok = response.StatusCode == http.StatusCreated && json.NewDecoder(response.Body).Decode(&w) == nil
 		return w, ok
 	}
+
 	done := make(chan []rememberedWrite, 1)
 	go func() {
 		var all []rememberedWrite
@@ -212,10 +214,12 @@ func (n *node) servesAll(acked []rememberedWrite, revision int64, lost time.Time
 		}
 		return json.Unmarshal([]byte(r.stdout), &list)
 	})
+
 	served := make(map[string]metav1.ObjectMeta)
 	for _, item := range list.Items {
 		served[item.Name] = item.ObjectMeta
 	}
+
 	missing, oldest := 0, time.Duration(0)
 	for _, w := range acked {
 		want := w.Metadata
@@ -230,6 +234,7 @@ func (n *node) servesAll(acked []rememberedWrite, revision int64, lost time.Time
 			missing, oldest = missing+1, max(oldest, lost.Sub(w.at))
 		}
 	}
+
 	if missing == len(acked) {
 		t.Errorf("none of %d writes is served", len(acked))
 	}

@@ -126,9 +126,11 @@ func (o *oneLiners) hasMembers(names ...string) {
 		urls = append(urls, clientURLs(o.node(name)))
 	}
 	slices.Sort(urls)
+
 	const listed = " | grep -o 'https://[0-9.]*:2379' | sort -u"
 	o.at.lists(memberNames, names...)
 	o.at.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml"+listed, urls...)
+
 	for _, n := range []*node{o.node("cp1"), o.node("cp2")} {
 		n.lists("pgrep -ax kube-apiserver"+listed, urls...)
 		pids := n.must("pgrep -x kube-apiserver | sort -u - apiservers; : >apiservers")
@@ -143,6 +145,7 @@ func (o *oneLiners) hasMembers(names ...string) {
 		}
 		n.lists("cat /etc/etcdha/config.yaml"+listed, urls...)
 	}
+
 	o.at.eventually("etcdha status")
 }
 

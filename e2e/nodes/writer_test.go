@@ -129,15 +129,18 @@ func (w *writer) create(ctx context.Context, name string) (revision int64, err e
 		return 0, err
 	}
 	request.Header.Set("Content-Type", "application/json")
+
 	response, err := w.client.Do(request)
 	if err != nil {
 		return 0, err
 	}
 	defer response.Body.Close()
+
 	answer, err := io.ReadAll(response.Body)
 	if response.StatusCode != http.StatusCreated {
 		return 0, fmt.Errorf("%s: %s", response.Status, answer)
 	}
+
 	var created struct {
 		Metadata struct {
 			Revision int64 `json:"resourceVersion,string"`

@@ -43,16 +43,19 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 		return errors.New("usage: backup ENDPOINT STORE DATA-DIR")
 	}
 	endpoint, storeURL, dataDir := args[0], args[1], args[2]
+
 	config := snapshot.EtcdConfig{Endpoints: []string{endpoint}, CommandTimeout: 30 * time.Second}
 	if err := showMembers(ctx, out, config); err != nil {
 		return err
 	}
+
 	const create = true // a directory that does not exist yet
 	store, err := kinds.Open(ctx, storeURL, create, storage.OpenOptions{Now: time.Now, Random: rand.Reader})
 	if err != nil {
 		return err
 	}
 	catalog := &snapshot.Catalog{Store: store, Cluster: "default"}
+
 	backup, err := save(ctx, config, catalog)
 	if err != nil {
 		return err
@@ -84,11 +87,13 @@ func save(ctx context.Context, config snapshot.EtcdConfig, catalog *snapshot.Cat
 		return nil, err
 	}
 	defer cluster.Close()
+
 	const emergency = false // only a member that has all acknowledged writes
 	member, err := cluster.Choose(ctx, emergency)
 	if err != nil {
 		return nil, err
 	}
+
 	saved, err := snapshot.Save(ctx, snapshot.SaveOptions{
 		Member:   member,
 		Catalogs: []*snapshot.Catalog{catalog},

@@ -86,13 +86,16 @@ func TestTokenInAddress(t *testing.T) {
 	if err := os.WriteFile(token, []byte("0123456789abcdef0123456789abcdef\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	w := watch(statustest.Healthy("production"))
 	url, _ := serve(t, w, config.Server{TokenFile: token})
 	b := open(t)
 	b.do(chromedp.Navigate(strings.Replace(url, "//", "//x:0123456789abcdef0123456789abcdef@", 1)))
+
 	w.becomes(statustest.In("no backup", "production"))
 	b.do(chromedp.Evaluate[chromedp.Void](comesBack))
 	b.until(headline + `.includes("there is no backup")`)
+
 	if err := os.WriteFile(token, []byte("another one, since this one was known\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -123,6 +126,7 @@ func TestSearch(t *testing.T) {
 	url, _ := serve(t, watch(statustest.Many(500)...), config.Server{})
 	b := open(t)
 	b.do(screens[0].use(), chromedp.Navigate(url))
+
 	rows := `document.querySelectorAll("tbody tr").length`
 	if n := eval[int](b, rows); n != 500 {
 		t.Fatalf("there are %d rows", n)
@@ -131,8 +135,10 @@ func TestSearch(t *testing.T) {
 		eval[float64](b, `performance.getEntriesByType("navigation")[0].loadEventEnd`),
 		eval[float64](b, `performance.getEntriesByType("navigation")[0].encodedBodySize / 1000`),
 		eval[float64](b, `performance.getEntriesByType("navigation")[0].decodedBodySize / 1000`))
+
 	b.do(chromedp.SendKeys(chromedp.CSS("#q"), "ER-04"+kb.Enter))
 	b.until(`location.search === "?q=ER-04" && document.readyState === "complete" && ` + rows + ` === 10`)
+
 	// In one step: between a search for the link and a click, the page can update itself.
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('a[href="/cluster/cluster-045"]').click()`))
 	b.until(`document.querySelector("h1")?.innerText === "cluster-045"`)
@@ -146,6 +152,7 @@ func TestByKeys(t *testing.T) {
 	url, _ := serve(t, watch(statustest.In("rehearsal failed", "production")), config.Server{})
 	b := open(t)
 	b.do(screens[0].use(), chromedp.Navigate(url))
+
 	b.do(chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter))
 	b.until(`document.activeElement.id === "main"`)
 	for range 4 {
@@ -154,6 +161,7 @@ func TestByKeys(t *testing.T) {
 	if got := eval[string](b, `document.activeElement.innerText`); got != "all" {
 		t.Fatalf("focused is %q", got)
 	}
+
 	b.do(chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.End))
 	readout := `document.querySelector("#readout").innerText`
 	if got := eval[string](b, readout); got != "2026-07-31 14:02 UTC, verified, 1.2 GiB" {
@@ -166,6 +174,7 @@ func TestByKeys(t *testing.T) {
 	if got := eval[string](b, readout); got != damaged {
 		t.Errorf("twelve before it reads %q", got)
 	}
+
 	b.do(chromedp.Evaluate[chromedp.Void](`window.old = document.querySelector("#main"); ` + comesBack))
 	b.until(`document.querySelector("#main") !== window.old`)
 	if got := eval[[]string](b, `[document.querySelector("#readout").innerText, document.activeElement.id]`); !slices.Equal(got, []string{damaged, "lane-0"}) {
@@ -180,6 +189,7 @@ func TestWithoutScripts(t *testing.T) {
 	url, _ := serve(t, w, config.Server{})
 	b := open(t)
 	b.do(command(emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}), chromedp.Navigate(url))
+
 	text := func() string {
 		t.Helper()
 		got, err := chromedp.Run(b, chromedp.TextContent(chromedp.CSS("main")))
@@ -188,9 +198,11 @@ func TestWithoutScripts(t *testing.T) {
 		}
 		return got
 	}
+
 	if got := text(); !strings.Contains(got, "can restore to 21 minutes ago") {
 		t.Errorf("it reads %q", got)
 	}
+
 	w.becomes(statustest.In("no backup", "production"))
 	b.do(chromedp.Reload())
 	if got := text(); !strings.Contains(got, "there is no backup") {

@@ -44,12 +44,14 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(chromium), chromedp.IgnoreCertErrors, chromedp.Flag("hide-scrollbars", false),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // no requests to other hosts
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium does not run as root with a sandbox
 	}
+
 	allocator, cancel := chromedp.NewExecAllocator(context.Background(), options...)
 	defer cancel()
 	var stop context.CancelFunc
@@ -59,6 +61,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "start chromium:", err)
 		return 1
 	}
+
 	return m.Run()
 }
 
@@ -94,10 +97,12 @@ func serve(t *testing.T, w *watched, at config.Server) (url string, stop func())
 	if o.Config.Listen == "" {
 		o.Config.Listen = "127.0.0.1:0"
 	}
+
 	l, err := server.Listen(o)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(ctx, l, o) }()

@@ -77,6 +77,7 @@ func fillMiB(t *testing.T, c *e2etest.Cluster, mib int) {
 	value := "k8s\x00" + strings.Repeat("large", 1<<20/5)
 	group, ctx := errgroup.WithContext(t.Context())
 	group.SetLimit(4)
+
 	for i := range mib {
 		group.Go(func() error {
 			var err error
@@ -103,6 +104,7 @@ func TestKilledRehearsal_long(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "s.db")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", file)...)
+
 	for name, etcd := range map[string][]string{"embedded": nil, "stock": {"--etcd", e2etest.Tool("etcd37/etcd")}} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command(e2etest.Tool("etcdha"), e2etest.With(etcd, "restore", "rehearse", file, "--keep", "--spool-dir", dir)...)
@@ -189,6 +191,7 @@ func TestKilledFileSave_long(t *testing.T) {
 	dir := t.TempDir()
 	file, store := filepath.Join(dir, "s.db"), filepath.Join(dir, "backups")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", file, "--store", store)...)
+
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGINT} {
 		for range 10 {
@@ -213,6 +216,7 @@ func TestKilledFileSave_long(t *testing.T) {
 			expect.NoError(t, os.Remove(name))
 		}
 	}
+
 	e2etest.MustEtcdha(t, "snapshot", "verify", file)
 	var backups []struct{ ID string }
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, "snapshot", "list", "--store", store, "-w", "json"), &backups)
@@ -232,8 +236,10 @@ func TestDiskFull_long(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	good := filepath.Join(t.TempDir(), "good.db")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", good)...)
+
 	small := func(t *testing.T, script string, args ...string) (string, int) {
 		t.Helper()
 		// With its own mount namespace, nothing has to be unmounted.
@@ -242,6 +248,7 @@ func TestDiskFull_long(t *testing.T) {
 		stdout, stderr, code := e2etest.Run(t, "unshare", e2etest.With([]string{"--mount", "--map-root-user", "sh", "-c", shell, mount}, args...)...)
 		return stdout + stderr, code
 	}
+
 	flags := strings.Join(c.Flags(), " ")
 	binary := e2etest.Tool("etcdha")
 	const failed, unavailable = 1, 12

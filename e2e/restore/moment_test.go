@@ -98,6 +98,7 @@ func (w *witness) change(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.lookFrom(t, w.Client, w.seen+1)
 }
 
@@ -151,6 +152,7 @@ func (w *witness) duringACompaction(t *testing.T) (file string, last int64) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "s.db")
 	const many, atOnce = 20_000, 100
+
 	wait.Until(t, "a snapshot has an unfinished compaction", func(context.Context) error {
 		for i := 0; i < many; i += atOnce {
 			var puts []clientv3.Op
@@ -172,6 +174,7 @@ func (w *witness) duringACompaction(t *testing.T) (file string, last int64) {
 		w.stream(t, file)
 		return wait.That(isCompacting(t, file), "the compaction at revision %d was finished in the snapshot", w.compact)
 	})
+
 	w.look(t)
 	return file, last
 }
@@ -200,6 +203,7 @@ func isCompacting(t *testing.T, file string) bool {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	fi, err := f.Stat()
 	if err != nil {
 		t.Fatal(err)
@@ -208,6 +212,7 @@ func isCompacting(t *testing.T, file string) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	content, err := db.Content(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -223,6 +228,7 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 		"restore", "--rev", fmt.Sprint(rev), "--without=webhooks", "--data-dir", filepath.Join(dir, "data"),
 		"--name=m1", "--initial-cluster=m1=" + peer, "--initial-advertise-peer-urls=" + peer,
 	}, from...)...)
+
 	etcd := exec.Command(e2etest.Tool("etcd"+w.Version+"/etcd"), append(e2etest.PrintedFlags(t, out, "m1"), "--listen-client-urls="+address, "--advertise-client-urls="+address,
 		"--heartbeat-interval=50", "--election-timeout=500")...)
 	if err := etcd.Start(); err != nil {
@@ -232,9 +238,11 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 		_ = etcd.Process.Kill()
 		_ = etcd.Wait()
 	}()
+
 	client := e2etest.Connect(t, address)
 	defer client.Close() // with its member
 	e2etest.UntilItServes(t, client)
+
 	if contentAt(t, client, rev) != w.content[rev] {
 		t.Errorf("revision %d has other content than it had", rev)
 	}
@@ -247,6 +255,7 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 	if known && hash.Hash != want {
 		t.Errorf("revision %d, compacted at %d: HashKV is %08x, was %08x", rev, hash.CompactRevision, hash.Hash, want)
 	}
+
 	w.hasNoEndlessLease(t, client)
 	if left, err := client.Get(t.Context(), webhook); err != nil || len(left.Kvs) > 0 {
 		t.Errorf("revision %d: the webhook was not left out: %v, %v", rev, left, err)

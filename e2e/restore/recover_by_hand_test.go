@@ -71,12 +71,14 @@ func TestRecoverByHand_long(t *testing.T) {
 	c := e2etest.StartCluster(t, "37", 1)
 	c.FillPlain(t, 300)
 	want := e2etest.AllKeys(t, c.Client)
+
 	keys, server := e2etest.NewKeyring(t), e2etest.StartS3(t)
 	server.MakeBucket(t, "by-hand")
 	shown, err := manual.Blocks("docs/recover-by-hand.md", "2. Check the stored bytes", "text")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, sealing := range sealings {
 		for _, signed := range []bool{false, true} {
 			name := strings.ReplaceAll(sealing.name, " ", "-") + map[bool]string{true: "-signed"}[signed]
@@ -115,6 +117,7 @@ func checkRestored(t *testing.T, data string, want map[string]string) {
 	t.Helper()
 	const peer = "https://127.0.0.1:2380" // the URL in the script; nothing listens there
 	url := "http://" + e2etest.FreeAddress(t)
+
 	e2etest.StartEtcd(t, filepath.Dir(data), []string{
 		"--data-dir=" + data, "--name=m1", "--initial-cluster=m1=" + peer, "--initial-advertise-peer-urls=" + peer,
 		"--listen-peer-urls=http://" + e2etest.FreeAddress(t), "--listen-client-urls=" + url, "--advertise-client-urls=" + url, "--unsafe-no-fsync",
@@ -122,6 +125,7 @@ func checkRestored(t *testing.T, data string, want map[string]string) {
 	})
 	client := e2etest.Connect(t, url)
 	e2etest.UntilItServes(t, client)
+
 	got := e2etest.AllKeys(t, client)
 	if len(got) != len(want) {
 		t.Errorf("%d keys are restored, %d were saved", len(got), len(want))
@@ -131,6 +135,7 @@ func checkRestored(t *testing.T, data string, want map[string]string) {
 			t.Fatalf("%s has another value", key)
 		}
 	}
+
 	status, err := client.Status(t.Context(), url)
 	if err != nil || status.Header.Revision <= 1_000_000_000 {
 		t.Errorf("revision %v is not bumped: %v", status, err)
@@ -146,6 +151,7 @@ func TestRecoverByHandRefusesDamage_long(t *testing.T) {
 	c := e2etest.StartCluster(t, "37", 1)
 	c.FillPlain(t, 50)
 	keys, wrong := e2etest.NewKeyring(t), e2etest.NewKeyring(t)
+
 	refused := 0
 	for _, sealing := range sealings {
 		store := t.TempDir()
@@ -183,6 +189,7 @@ func TestRecoverByHandRefusesDamage_long(t *testing.T) {
 			refuse("another's key", func(dir string) error { return os.Rename(copied(t, wrong.Identity), filepath.Join(dir, "key.txt")) })
 		}
 	}
+
 	t.Logf("%d damaged backups were refused", refused)
 }
 

@@ -126,6 +126,7 @@ func TestSalvageOfATornCopy_long(t *testing.T) {
 	dir, url := t.TempDir(), "http://"+e2etest.FreeAddress(t)
 	data := filepath.Join(dir, "data")
 	db := filepath.Join(data, "member", "snap", "db")
+
 	writeAndRead := func(first int) []byte {
 		etcd := e2etest.StartEtcd(t, dir, []string{"--data-dir=" + data, "--listen-client-urls=" + url, "--advertise-client-urls=" + url, "--listen-peer-urls=http://" + e2etest.FreeAddress(t)})
 		e2etest.UntilHealthy(t, url)
@@ -148,6 +149,7 @@ func TestSalvageOfATornCopy_long(t *testing.T) {
 		}
 		return content
 	}
+
 	older, newer := writeAndRead(0), writeAndRead(1)
 	noticed := 0
 	for cut := 8 << 10; cut < len(older) && cut < 2<<20; cut += 128 << 10 {
@@ -162,6 +164,7 @@ func TestSalvageOfATornCopy_long(t *testing.T) {
 			t.Errorf("cut at %d: exit %d\n%s%s", cut, code, stdout, stderr)
 		}
 	}
+
 	if noticed == 0 {
 		t.Error("no torn db was noticed")
 	}

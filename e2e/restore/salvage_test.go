@@ -59,10 +59,12 @@ func writeUntilKilled(t *testing.T, c *e2etest.Cluster, acknowledged map[string]
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	var mu sync.Mutex
 	enough := make(chan struct{})
 	var writers sync.WaitGroup
 	begun := len(acknowledged)
+
 	for range 8 {
 		writers.Go(func() {
 			for ctx.Err() == nil {
@@ -80,6 +82,7 @@ func writeUntilKilled(t *testing.T, c *e2etest.Cluster, acknowledged map[string]
 			}
 		})
 	}
+
 	select {
 	case <-enough:
 	case <-time.After(wait.Patience):
@@ -112,12 +115,14 @@ func salvageDamaged(t *testing.T, c *e2etest.Cluster, acknowledged map[string]in
 			cutOff(t, filepath.Join(copies[i], "snap", "db"), 20_000)
 		}
 	}
+
 	salvageFrom(t, c, acknowledged, true, copies)
 	store := filepath.Join(t.TempDir(), "backups")
 	if out := e2etest.MustEtcdha(t, append([]string{"restore", "salvage", "--store", store}, copies...)...); !strings.Contains(out, "Backup ") {
 		t.Errorf("no backup is named:\n%s", out)
 	}
 	e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store", store)
+
 	logs, err := filepath.Glob(filepath.Join(copies[1], "wal", "*.wal"))
 	if err != nil || len(logs) == 0 {
 		t.Fatalf("%v, error %v", logs, err)
@@ -138,6 +143,7 @@ func salvageFrom(t *testing.T, c *e2etest.Cluster, acknowledged map[string]int64
 	t.Helper()
 	survivors := len(dirs)
 	file := filepath.Join(t.TempDir(), "salvaged.db")
+
 	var out struct {
 		Complete bool
 		Snapshot struct{ Revision, CertainRevision int64 }
@@ -148,6 +154,7 @@ func salvageFrom(t *testing.T, c *e2etest.Cluster, acknowledged map[string]int64
 	if out.Complete != complete {
 		t.Errorf("%d of %d survivors: complete is %t", survivors, len(c.Members), out.Complete)
 	}
+
 	e2etest.MustEtcdha(t, "snapshot", "verify", file)
 	keys := e2etest.KeysIn(t, file)
 	lost := 0
@@ -160,6 +167,7 @@ func salvageFrom(t *testing.T, c *e2etest.Cluster, acknowledged map[string]int64
 			t.Errorf("%d of %d survivors: %s of revision %d is lost, %+v", survivors, len(c.Members), key, revision, out)
 		}
 	}
+
 	t.Logf("%d of %d survivors: %d of %d acknowledged writes lost, certain up to revision %d of %d",
 		survivors, len(c.Members), lost, len(acknowledged), out.Snapshot.CertainRevision, out.Snapshot.Revision)
 }

@@ -101,6 +101,7 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		"--name=old", "--data-dir=etcd", "--listen-client-urls=" + client, "--advertise-client-urls=" + client, "--listen-peer-urls=" + peer,
 		"--initial-advertise-peer-urls=" + peer, "--initial-cluster=old=" + peer, "--initial-cluster-token=of-the-old-cluster",
 	}
+
 	etcd := e2etest.StartEtcd(t, dir, unit)
 	conn := e2etest.Connect(t, client)
 	for _, key := range []string{"/registry/pods/a", "/registry/minions/lost-1"} {
@@ -108,23 +109,27 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	runIn(t, dir, e2etest.Tool("etcdha"), "snapshot", "save", "s.db", "--endpoints", client)
 	_ = etcd.Process.Kill()
 	_ = etcd.Wait()
 	if err := os.Rename(filepath.Join(dir, "etcd"), filepath.Join(dir, "etcd.old")); err != nil {
 		t.Fatal(err)
 	}
+
 	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer, "--initial-advertise-peer-urls="+peer, "--data-dir=etcd")
 	if !strings.Contains(out, "keep its settings if its --data-dir is "+filepath.Join(dir,
 		"etcd")) || strings.Contains(out, "--initial-cluster-state") {
 		t.Errorf("the restore prints:\n%s", out)
 	}
+
 	wal := filepath.Join(dir, "wal")
 	rendered, others, _ := e2etest.Etcdha(t, "restore", filepath.Join(dir, "s.db"), "--name=old", "--initial-cluster=old="+peer+",new=http://192.0.2.2:2380",
 		"--initial-advertise-peer-urls="+peer, "--data-dir="+filepath.Join(dir, "two"), "--wal-dir="+wal, "--render=flags")
 	if !strings.Contains(rendered, "--wal-dir="+wal) || !strings.Contains(others, " --name new ") {
 		t.Errorf("one of two members is rendered as:\n%s\n%s", rendered, others)
 	}
+
 	e2etest.StartEtcd(t, dir, append(unit, "--initial-cluster-state=existing"))
 	wait.Until(t, "the restored member serves", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -135,6 +140,7 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		}
 		return wait.That(got.Count == 1, "the pod is missing at revision %d", got.Header.Revision)
 	})
+
 	stdout, _, code := e2etest.Etcdha(t, "restore", "check", filepath.Join(dir, "s.db"), "--endpoints", client)
 	e2etest.ExpectExit(t, code, 10, stdout)
 	expect.Contains(t, stdout, "FAIL  revision", "restore again with --kubernetes", "- restart kube-controller-manager")

@@ -65,10 +65,12 @@ func newCrash(t *testing.T, version string, members int, purged bool, random *ra
 	c.compact()
 	c.backUp()
 	c.run(80)
+
 	c.purged = purged
 	if purged {
 		c.purgeWAL()
 	}
+
 	for i, writes := range []int{60, 60, 40, 15, 5} {
 		c.run(writes)
 		switch i {
@@ -81,9 +83,11 @@ func newCrash(t *testing.T, version string, members int, purged bool, random *ra
 		c.awaitCommit()
 		c.earlier = append(c.earlier, c.readDisks())
 	}
+
 	c.run(12)
 	c.awaitCommit()
 	c.run(8) // most of them are only in the WAL
+
 	c.hash = e2etest.HashAt(t, c.client, 0)
 	c.kill()
 	c.disks = c.readDisks()
@@ -132,6 +136,7 @@ func (c *crash) purgeWAL() {
 			return len(names) != want
 		})
 	}
+
 	for i := 0; !all("*1-*.wal", 1); i++ {
 		size := 1_000_000
 		if i > 62 { // little of it gets into the next file
@@ -139,6 +144,7 @@ func (c *crash) purgeWAL() {
 		}
 		c.write("/filler", 1, clientv3.OpPut("/filler", strings.Repeat("x", size)))
 	}
+
 	c.run(110)
 	c.awaitCommit()
 	c.kill()

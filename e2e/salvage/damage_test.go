@@ -30,6 +30,7 @@ func (d damage) apply(random *rand.Rand, now, earlier disk) disk {
 	if used == 0 {
 		return damaged
 	}
+
 	old := make([]byte, len(data))
 	copy(old, earlier[name])
 	blocks, oldBlocks := slices.Collect(slices.Chunk(data, blockSize)), slices.Collect(slices.Chunk(old, blockSize))
@@ -39,6 +40,7 @@ func (d damage) apply(random *rand.Rand, now, earlier disk) disk {
 			written = append(written, i)
 		}
 	}
+
 	for range 1 + random.IntN(3) {
 		i := random.IntN(used) / blockSize
 		if len(written) > 0 && (d.kind == "old" || d.kind == "torn" || random.IntN(2) == 0) {
@@ -55,6 +57,7 @@ func (d damage) apply(random *rand.Rand, now, earlier disk) disk {
 			blocks[i][at] ^= 1 << random.IntN(8)
 		}
 	}
+
 	switch damaged[name] = data; d.kind {
 	case "cut":
 		damaged[name] = data[:random.IntN(used)]

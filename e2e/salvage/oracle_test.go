@@ -37,11 +37,13 @@ func TestVerdicts_long(t *testing.T) {
 	t.Parallel()
 	shares := newShares()
 	t.Cleanup(func() { shares.report(t) })
+
 	clusters := []struct {
 		version string
 		members int
 		purged  bool
 	}{{"35", 1, true}, {"36", 1, true}, {"37", 1, true}, {"35", 3, false}, {"36", 1, false}, {"37", 3, true}}
+
 	for i, cluster := range clusters {
 		t.Run(fmt.Sprint(cluster), func(t *testing.T) {
 			t.Parallel()
@@ -102,12 +104,14 @@ func (c *trial) run() (outcome string) {
 	for i, d := range c.damaged {
 		o.Dirs = append(o.Dirs, d.writeTo(c.t, filepath.Join(dir, fmt.Sprint(i))))
 	}
+
 	if c.backup != nil {
 		expect.NoError(c.t, os.WriteFile(filepath.Join(dir, "backup.db"), c.backup, 0o600))
 		o.Snapshots = func(uint64) iter.Seq[salvage.Snapshot] {
 			return slices.Values([]salvage.Snapshot{{Name: "backup", Data: bytes.NewReader(c.backup), Size: int64(len(c.backup))}})
 		}
 	}
+
 	outcome, hasMore, err := c.salvage(o, dir)
 	if o.AcceptPartial = true; err == nil && hasMore {
 		var second string
@@ -115,6 +119,7 @@ func (c *trial) run() (outcome string) {
 			outcome = second
 		}
 	}
+
 	if err != nil {
 		c.t.Errorf("%s %v: %s: %v", dir, c.damages, outcome, err)
 		return "wrong"
@@ -130,12 +135,14 @@ func (c *trial) salvage(o salvage.Options, dir string) (outcome string, hasMore 
 		return "", false, err
 	}
 	defer plan.Close()
+
 	outcome = string(plan.Verdict)
 	file := filepath.Join(dir, "salvaged.db")
 	result, err := plan.Write(c.t.Context(), file)
 	if plan.Verdict == salvage.Lost || plan.Verdict == salvage.Partial && !o.AcceptPartial {
 		return outcome, plan.Verdict == salvage.Partial, wait.That(errors.Is(err, fail.ErrVerification), "it was not refused: %v", err)
 	}
+
 	if err == nil {
 		err = dbfile.View(file, func(db *dbfile.File) error {
 			exception, err := c.judge(plan, result, db)
@@ -156,10 +163,12 @@ func (c *trial) judge(plan *salvage.Plan, result *salvage.Result, db *dbfile.Fil
 	if plan.Verdict == salvage.Partial {
 		revision = c.revision()
 	}
+
 	wrong, changed, err := c.differences(db, revision, plan.Verdict.IsExact())
 	if plan.Verdict == salvage.Partial {
 		wrong = slices.DeleteFunc(wrong, c.isAnnounced(plan))
 	}
+
 	switch {
 	case err != nil:
 		return "", err
@@ -176,6 +185,7 @@ func (c *trial) judge(plan *salvage.Plan, result *salvage.Result, db *dbfile.Fil
 	case revision < c.revision():
 		return lostEnd, wait.That(c.rolledBack, "it ends at revision %d, and %d was acknowledged", revision, c.revision())
 	}
+
 	hash, err := db.HashKV(c.t.Context(), revision, c.hash.CompactRevision)
 	return "", wait.That(err == nil && hash == c.hash.Hash, "HashKV is %x, and that of the member %x: %v", hash, c.hash.Hash, err)
 }

@@ -26,6 +26,7 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 	defer cancel()
 	data, err := os.ReadFile(file)
 	expect.NoError(c.t, err)
+
 	dir := filepath.Join(filepath.Dir(file), "restored")
 	defer func() { expect.NoError(c.t, os.RemoveAll(dir)) }()
 	const peer = "http://127.0.0.1:0"
@@ -33,6 +34,7 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 	if _, err := restore.Restore(ctx, restore.FileInput(bytes.NewReader(data), int64(len(data))), o); err != nil {
 		return err
 	}
+
 	endpoint := c.endpoints[0]
 	etcd := exec.CommandContext(ctx, e2etest.Tool("etcd"+c.version+"/etcd"), "--name=m", "--data-dir="+dir, "--listen-peer-urls="+peer,
 		"--listen-client-urls="+endpoint, "--advertise-client-urls="+endpoint, "--heartbeat-interval=5", "--election-timeout=25", "--log-level=error", "--unsafe-no-fsync")
@@ -42,6 +44,7 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 		cancel()
 		logged <- out
 	}()
+
 	keys, err := countKeys(ctx, endpoint)
 	cancel()
 	log := <-logged

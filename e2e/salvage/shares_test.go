@@ -41,6 +41,7 @@ func (s *shares) add(c *trial, outcome string) {
 	case c.damages[0].file == "snap":
 		row = "snap: any"
 	}
+
 	rows := []string{all, row}
 	hasSingleCopies := len(c.disks) == 1 && c.purged && c.backup == nil
 	if hasSingleCopies && slices.ContainsFunc(c.damages, func(d damage) bool { return d.file == "db" }) {
@@ -49,6 +50,7 @@ func (s *shares) add(c *trial, outcome string) {
 	if *compare {
 		columns = append(columns, c.stockTools()...)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, row := range rows {

@@ -90,6 +90,7 @@ func (c *crash) usesEachSource(t *testing.T) {
 		return kv.ModRevision > c.revision()-50 && kv.Lease == 0 && len(kv.Value) > 200
 	})].Value[100:150]
 	upper := func(file, text []byte) []byte { return bytes.ReplaceAll(file, text, bytes.ToUpper(text)) }
+
 	for _, test := range []struct {
 		files  disk
 		source string
@@ -119,6 +120,7 @@ func (c *crash) usesEachSource(t *testing.T) {
 			t.Errorf("%s has changed\n%s\nto\n%s", line, before, after)
 		}
 	}
+
 	prints(t, 10, "restore salvage "+c.with(t, disk{wal: nil, dbFile: bytes.Repeat([]byte("text\n"), 10_000)}),
 		"text, not an etcd db", "no recoverable data was found")
 }

@@ -110,8 +110,10 @@ func (s server) pagesOfVersions(t *testing.T) {
 	for _, key := range []string{"a/3", "b/1", "b/2", "d/1"} {
 		s.delete(t, locked, "versions/"+key)
 	}
+
 	want := []string{"a/1 1", "a/2 1 2 3", "a/3 1 deleted", "b/1 1 deleted", "b/2 1 2 deleted", "c/1 1", "d/1 1 deleted"}
 	times := collect(t, open(t, s.URL(locked, "versions")).Versions(t.Context(), "", ""), hiddenAt)
+
 	s.withPages(t, locked, "versions", func(t *testing.T, store *s3.Store, size int) {
 		if s.badMarkers && size == 1 {
 			var last error
@@ -134,6 +136,7 @@ func (s server) pagesOfUploads(t *testing.T) {
 	const bucket = "uploads" // MinIO does not list the uploads below a prefix.
 	s.MakeBucket(t, bucket)
 	client, keys := s.Client(), []string{"a/1", "a/2", "a/2", "b", "c"}
+
 	for _, key := range keys {
 		upload, err := client.CreateMultipartUpload(t.Context(), &sdk.CreateMultipartUploadInput{Bucket: new(bucket), Key: &key})
 		expect.NoError(t, err)
@@ -144,6 +147,7 @@ func (s server) pagesOfUploads(t *testing.T) {
 			expect.NoError(t, err)
 		}
 	}
+
 	s.withPages(t, bucket, "", func(t *testing.T, store *s3.Store, _ int) {
 		leftovers, err := store.Leftovers(t.Context(), time.Now().Add(time.Hour))
 		expect.NoError(t, err)

@@ -28,6 +28,7 @@ func (s server) policiesOnMinIO(t *testing.T) {
 	m := readManual(t, locked, "roles")
 	expectKeys(t, "the policies of the manual", slices.Sorted(maps.Keys(m)),
 		"Bucket policy", "Four rights", "Lifecycle rule", "On Amazon", "On MinIO", "Pruner", "Reader", "Writer", "capture")
+
 	setPolicy := func(policy string) error {
 		_, err := s.Client().PutBucketPolicy(t.Context(), &sdk.PutBucketPolicyInput{Bucket: new(locked), Policy: &policy})
 		return err
@@ -36,8 +37,10 @@ func (s server) policiesOnMinIO(t *testing.T) {
 		t.Error("the manual says that MinIO refuses the statement for Amazon")
 	}
 	expect.NoError(t, setPolicy(m["Bucket policy"]))
+
 	s.mc(t, m["Lifecycle rule"], "ilm", "rule", "import", "m/"+locked)
 	e2etest.ExpectAll(t, s.mc(t, "", "ilm", "rule", "export", "m/"+locked), `"NoncurrentDays":30`)
+
 	t.Run("roles", func(t *testing.T) { s.roles(t, m) })
 	t.Run("init", s.policyOfInit)
 	t.Run("four rights", s.fourRights)

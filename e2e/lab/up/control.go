@@ -28,10 +28,12 @@ func control(socket string, args []string) error {
 		return err
 	}
 	defer client.Close()
+
 	if len(args) == 0 {
 		fmt.Println(usage)
 		return nil
 	}
+
 	var line []string
 	err = client.Call("lab.Do", args, &line)
 	if errors.Is(err, io.ErrUnexpectedEOF) && args[0] == "down" { // the lab may end before it answers
@@ -40,6 +42,7 @@ func control(socket string, args []string) error {
 	if err != nil || len(line) == 0 {
 		return err
 	}
+
 	program, err := exec.LookPath(line[0])
 	if err != nil {
 		return err

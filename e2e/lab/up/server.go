@@ -48,6 +48,7 @@ func (s *server) serve(ctx context.Context, script string) error {
 		return err
 	}
 	defer listener.Close()
+
 	if err := rpc.RegisterName("lab", s); err != nil {
 		return err
 	}
@@ -56,12 +57,14 @@ func (s *server) serve(ctx context.Context, script string) error {
 			go rpc.ServeConn(conn)
 		}
 	}()
+
 	text := fmt.Sprintf("#!/bin/sh\nexec %s -control %s -- \"$@\"\n", self, socket)
 	if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
 		return err
 	}
 	fmt.Printf("\nThe lab is up, with cgroups in the %s layout. /share of every node is %s.\nIn another terminal, as root:\n\n%s\n",
 		s.lab.Cgroups(), s.lab.Share(), usage)
+
 	<-ctx.Done()
 	return os.Remove(script)
 }
@@ -85,10 +88,12 @@ func (s *server) do(ctx context.Context, args []string) ([]string, error) {
 	if len(args) < 2 {
 		return nil, errUsage
 	}
+
 	n, err := s.lab.Node(args[1])
 	if err != nil {
 		return nil, err
 	}
+
 	var kubeadm lab.Kubeadm
 	switch command, rest := args[0], args[2:]; {
 	case command == "shell":
