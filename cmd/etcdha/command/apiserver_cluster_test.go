@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
@@ -52,12 +52,19 @@ func TestEtcdOfApiserver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(seen.Members) != 3 || seen.ClusterID == 0 || seen.Revision == 0 {
-		t.Fatalf("%+v", seen)
+	if len(seen.Members) != 3 {
+		t.Fatalf("got %d members, want 3: %+v", len(seen.Members), seen.Members)
+	}
+	if seen.ClusterID == 0 || seen.Revision == 0 {
+		t.Fatalf("got cluster ID %x and revision %d, want neither to be zero", seen.ClusterID, seen.Revision)
 	}
 	for _, m := range seen.Members {
-		if !m.Healthy || m.Trouble != "" || m.Withdrawn || m.Learner || len(m.ClientURLs) == 0 {
-			t.Errorf("%+v", m)
+		expect.Equal(t, m.Name+" is healthy", m.Healthy, true)
+		expect.Equal(t, "trouble of "+m.Name, m.Trouble, "")
+		expect.Equal(t, m.Name+" is withdrawn", m.Withdrawn, false)
+		expect.Equal(t, m.Name+" is a learner", m.Learner, false)
+		if len(m.ClientURLs) == 0 {
+			t.Errorf("%s has no client URL, want at least one", m.Name)
 		}
 	}
 
@@ -72,12 +79,19 @@ func TestEtcdOfApiserver(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = u.Withdraw(t.Context(), seen.ClusterID, []membership.Listed{leaves})
-	if used, is := errors.AsType[*membership.StillUsed](err); !is || !slices.Equal(used.Hosts, []string{"cp-1"}) || len(used.Type) != 0 {
-		t.Errorf("error %v", err)
+	used, ok := errors.AsType[*membership.StillUsed](err)
+	if !ok {
+		t.Fatalf("got the error %v, want a StillUsed", err)
 	}
+	expect.Equal(t, "hosts that use the member", used.Hosts, []string{"cp-1"})
+	expect.Equal(t, "commands to run", used.Type, nil)
 	before := seen.Revision
-	if seen, err = cluster.Observe(t.Context()); err != nil || !seen.Members[0].Withdrawn || seen.Members[1].Withdrawn || seen.Revision <= before {
-		t.Errorf("with a mark: %+v, %v", seen, err)
+	seen, err = cluster.Observe(t.Context())
+	expect.NoError(t, err)
+	expect.Equal(t, "the marked member is withdrawn", seen.Members[0].Withdrawn, true)
+	expect.Equal(t, "another member is withdrawn", seen.Members[1].Withdrawn, false)
+	if seen.Revision <= before {
+		t.Errorf("got revision %d after the mark, want more than %d", seen.Revision, before)
 	}
 	report.Members, report.Revision = report.Members[1:], seen.Revision
 	if err := cluster.Registry.Report(t.Context(), report); err != nil {
@@ -99,8 +113,12 @@ func TestEtcdOfApiserver(t *testing.T) {
 	brief, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	var holders []string
-	if _, err := second.Lock(brief, apiserver.Holder{Who: "cp-2"}, func(holder string) { holders = append(holders, holder) }); err == nil || len(holders) == 0 || !strings.HasPrefix(holders[0], "cp-1, since 20") {
-		t.Errorf("second Lock: waits for %q, error %v", holders, err)
+	_, err = second.Lock(brief, apiserver.Holder{Who: "cp-2"}, func(holder string) { holders = append(holders, holder) })
+	if err == nil {
+		t.Error("the second Lock succeeded, want an error")
+	}
+	if len(holders) == 0 || !strings.HasPrefix(holders[0], "cp-1, since 20") {
+		t.Errorf("the second Lock waited for %q, want cp-1 and a time first", holders)
 	}
 	if err := errors.Join(lock.Held(time.Second), lock.Release(t.Context())); err != nil {
 		t.Error(err)
@@ -120,8 +138,11 @@ func TestEtcdOfApiserver(t *testing.T) {
 		return wait.That(down == 1, "%+v", seen)
 	})
 	for _, m := range seen.Members {
-		if dead := m.Name == real.Members[2].Name; m.Withdrawn || m.Healthy == dead || (m.Trouble == "") == dead {
-			t.Errorf("after one member was killed: %+v", m)
+		alive := m.Name != real.Members[2].Name
+		expect.Equal(t, m.Name+" is withdrawn after the kill", m.Withdrawn, false)
+		expect.Equal(t, m.Name+" is healthy after the kill", m.Healthy, alive)
+		if (m.Trouble == "") != alive {
+			t.Errorf("%s has the trouble %q, want trouble only for the killed member", m.Name, m.Trouble)
 		}
 	}
 	real.KillMember(real.Members[1])

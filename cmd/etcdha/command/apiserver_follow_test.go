@@ -14,6 +14,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership/host"
@@ -90,8 +91,11 @@ func TestAgentUsage(t *testing.T) {
 		"install --render static-pod --image e --listen unix:///run/e --file /etc/kubernetes/manifests/kube-apiserver.yaml": {fail.ErrUsage, "--listen"},
 	} {
 		_, _, err := agentCommand(t.Context(), strings.Fields(line)...)
-		if err == nil || !strings.Contains(err.Error(), want.text) || want.kind != nil && !errors.Is(err, want.kind) {
-			t.Errorf("%s: %v, want %s", line, err, want.text)
+		if err == nil || !strings.Contains(err.Error(), want.text) {
+			t.Errorf("%s: got the error %v, want %q in it", line, err, want.text)
+		}
+		if want.kind != nil && !errors.Is(err, want.kind) {
+			t.Errorf("%s: got the error %v, want the kind %v", line, err, want.kind)
 		}
 	}
 }
@@ -101,9 +105,9 @@ func TestHintForEnvironmentFile(t *testing.T) {
 	controlPlane(t)
 	line := "rewire --file /etc/kubernetes/apiserver.env --restart-command true --etcd-servers https://10.0.0.2:2379"
 	stdout, _, err := agentCommand(t.Context(), strings.Fields(line)...)
-	if hint := fail.Hint(err); strings.Contains(hint, "--restart-command") || !strings.Contains(hint, "--offline") || stdout != "" {
-		t.Errorf("%v (hint: %s), after\n%s", err, hint, stdout)
-	}
+	expect.Omits(t, fail.Hint(err), "--restart-command")
+	expect.Contains(t, fail.Hint(err), "--offline")
+	expect.Equal(t, "stdout", stdout, "")
 	_, _, err = agentCommand(t.Context(), "follow", "--file", "/etc/kubernetes/apiserver.env")
 	if hint := fail.Hint(err); strings.Contains(hint, "--offline") {
 		t.Errorf("%v (hint: %s)", err, hint)

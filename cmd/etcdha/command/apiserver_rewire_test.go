@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -95,8 +96,11 @@ func (w *wired) reported(at time.Time) {
 func (w *wired) wantError(err error, kind error, parts ...string) {
 	w.t.Helper()
 	for _, part := range parts {
-		if err == nil || !strings.Contains(err.Error()+" (hint: "+fail.Hint(err)+")", part) || kind != nil && !errors.Is(err, kind) {
-			w.t.Errorf("%v (hint: %s), want %s", err, fail.Hint(err), part)
+		if err == nil || !strings.Contains(err.Error()+" (hint: "+fail.Hint(err)+")", part) {
+			w.t.Errorf("got the error %v (hint: %s), want %q in it", err, fail.Hint(err), part)
+		}
+		if kind != nil {
+			expect.ErrorIs(w.t, err, kind)
 		}
 	}
 }
@@ -160,10 +164,9 @@ func TestReportFails(t *testing.T) {
 	w := newWired(t)
 	all := strings.Join(w.servers, ",")
 	stdout, stderr, err := w.run("rewire", "--etcd-servers", all)
-	if err != nil || !strings.Contains(stdout, "nothing to do") ||
-		!strings.Contains(stderr, "cannot record the new server list in etcd") {
-		t.Errorf("%v\n%s%s", err, stdout, stderr)
-	}
+	expect.ErrorIs(t, err, nil)
+	expect.Contains(t, stdout, "nothing to do")
+	expect.Contains(t, stderr, "cannot record the new server list in etcd")
 	if err := w.cluster.Registry.Withdraw(t.Context(), apiserver.Withdrawal{ID: w.members.Members[0].ID, Who: "test"}); err != nil {
 		t.Fatal(err)
 	}

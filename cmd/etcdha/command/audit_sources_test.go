@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"io/fs"
-	"slices"
 	"testing"
 	"testing/fstest"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -59,8 +59,11 @@ spec:
 		}, o)}}}
 		app.Metadata = newApp("").Metadata // its commands
 		err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, c.flags...))
-		if err != nil || !slices.Equal(got.Endpoints, c.endpoints) || got.Cert != c.cert || remedy != c.remedy {
-			t.Errorf("%s: %+v, %v, remedy %s", c.name, got, err, remedy)
+		if err != nil {
+			t.Errorf("%s: %v", c.name, err)
 		}
+		expect.Equal(t, c.name+": endpoints", got.Endpoints, c.endpoints)
+		expect.Equal(t, c.name+": certificate", got.Cert, c.cert)
+		expect.Equal(t, c.name+": remedy", remedy, c.remedy)
 	}
 }

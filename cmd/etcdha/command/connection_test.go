@@ -66,8 +66,14 @@ func TestEndpoints(t *testing.T) {
 			}
 			config, err := connectionOf(t, strings.Fields(c.flags)...)
 			if c.wrong != "" {
-				if err == nil || !strings.HasPrefix(err.Error(), c.wrong) || fail.Hint(err) == "" {
-					t.Errorf("%v (hint: %s); want %s", err, fail.Hint(err), c.wrong)
+				if err == nil {
+					t.Fatalf("got no error, want %q", c.wrong)
+				}
+				if !strings.HasPrefix(err.Error(), c.wrong) {
+					t.Errorf("got the error %q, want the prefix %q", err, c.wrong)
+				}
+				if fail.Hint(err) == "" {
+					t.Errorf("the error %q has no hint", err)
 				}
 				if said := err.Error() + fail.Hint(err); strings.Contains(said, "hunter") {
 					t.Errorf("the output contains the password: %q", said)

@@ -127,8 +127,10 @@ func TestLinesInTheHelp(t *testing.T) {
 	}
 	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
 		page := "etcdha " + strings.Join(path, " ")
-		if len(c.Flags) > 0 && !c.Hidden && !strings.Contains(c.UsageText, page+" ") && c.UsageText != page {
-			t.Errorf("%s has no line to type", page)
+		if len(c.Flags) > 0 && !c.Hidden {
+			if c.UsageText != page && !strings.Contains(c.UsageText, page+" ") {
+				t.Errorf("got the usage text %q, want an example of %q", c.UsageText, page)
+			}
 		}
 		check(page, c)
 	})

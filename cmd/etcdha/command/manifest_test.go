@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -64,8 +65,11 @@ func TestManifestsHaveNoSecrets(t *testing.T) {
 				"kubectl -n kube-system create secret generic etcdha-env --from-env-file=etcdha.env  # lines NAME=VALUE: S3_ACCESS_KEY\n",
 				"kubectl -n kube-system create secret generic s3 --from-file=secrets/s3/secret-key\n",
 			} {
-				if !strings.Contains(stderr, line) || form == "yaml" && !strings.Contains(stdout, "#   "+line) {
-					t.Errorf("%s %s: %q is missing", command, form, line)
+				if !strings.Contains(stderr, line) {
+					t.Errorf("%s %s: %q is missing in stderr:\n%s", command, form, line, stderr)
+				}
+				if form == "yaml" && !strings.Contains(stdout, "#   "+line) {
+					t.Errorf("%s %s: %q is missing in the comments of the manifest", command, form, line)
 				}
 			}
 			if form == "json" && !json.Valid([]byte(stdout)) {
@@ -98,9 +102,9 @@ func TestManifestImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	stdout, _, err := printedManifest(t, "daemon", "manifest", "--config", file)
-	if !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "--image IMAGE" || stdout != "" {
-		t.Errorf("%v (hint: %s)\n%s", err, fail.Hint(err), stdout)
-	}
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	expect.Equal(t, "hint", fail.Hint(err), "--image IMAGE")
+	expect.Equal(t, "stdout", stdout, "")
 }
 
 // Invalid flags and files are usage errors, and nothing is printed.
@@ -119,8 +123,8 @@ func TestManifestUsage(t *testing.T) {
 		`--db-size "2EiB" is not a size`: {"--config", file, "--db-size", "2EiB"},
 	} {
 		stdout, _, got := printedManifest(t, append([]string{"cronjob", "manifest", "--image", "registry.example/etcdha"}, args...)...)
-		if !errors.Is(got, fail.ErrUsage) || !strings.Contains(got.Error(), err) || stdout != "" {
-			t.Errorf("%v, expected %q:\n%s", got, err, stdout)
-		}
+		expect.ErrorIs(t, got, fail.ErrUsage)
+		expect.Contains(t, got, err)
+		expect.Equal(t, err+": stdout", stdout, "")
 	}
 }

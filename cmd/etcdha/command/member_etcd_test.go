@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -72,9 +73,13 @@ func TestApplyWithRealEtcd(t *testing.T) {
 	}
 	updated, _ := run("member", "list", "-w", "json")
 	var got struct{ Members []struct{ PeerURLs []string } }
-	if err := json.Unmarshal([]byte(updated), &got); err != nil || len(got.Members) != 1 || got.Members[0].PeerURLs[0] != "https://127.0.0.1:1" {
-		t.Errorf("the member list is now %s (%v)", updated, err)
+	if err := json.Unmarshal([]byte(updated), &got); err != nil {
+		t.Fatalf("parse the member list: %v\n%s", err, updated)
 	}
+	if len(got.Members) != 1 {
+		t.Fatalf("got %d members, want 1: %+v", len(got.Members), got.Members)
+	}
+	expect.Equal(t, "peer URL after the update", got.Members[0].PeerURLs[0], "https://127.0.0.1:1")
 	if _, said := run("member", "apply", "--target", "target.yaml", "--store", filepath.Join(dir, "store")); strings.Contains(said, "backup") {
 		t.Errorf("a backup although there is nothing to do:\n%s", said)
 	}

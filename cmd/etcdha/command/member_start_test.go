@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -58,14 +59,21 @@ func TestOutStartsANewMember(t *testing.T) {
 		"| m1 leader\n| m2 learner stopped\n| m3\n\n" + replace + " --wait=2s",
 	} {
 		told := tell.tell(story)
+		t.Log(told)
 		written, err := os.ReadFile("etcd.yaml")
-		info, statErr := os.Stat("etcd.yaml")
-		if err != nil || statErr != nil || info.Mode().Perm() != 0o640 {
-			t.Fatalf("%v, %v, %v\n%s", err, statErr, info.Mode(), told)
+		expect.NoError(t, err)
+		info, err := os.Stat("etcd.yaml")
+		expect.NoError(t, err)
+		if info.Mode().Perm() != 0o640 {
+			t.Fatalf("etcd.yaml has the mode %v, want 0640", info.Mode())
 		}
 		var pod corev1.Pod
-		if err := yaml.UnmarshalStrict(written, &pod); err != nil || len(pod.Spec.Containers) != 1 || !slices.Contains(pod.Spec.Containers[0].Command, "--initial-cluster-state=existing") {
-			t.Errorf("%v: no pod of m2:\n%s\n%s", err, written, told)
+		expect.NoError(t, yaml.UnmarshalStrict(written, &pod))
+		if len(pod.Spec.Containers) != 1 {
+			t.Fatalf("got %d containers, want 1: %+v", len(pod.Spec.Containers), pod.Spec.Containers)
+		}
+		if command := pod.Spec.Containers[0].Command; !slices.Contains(command, "--initial-cluster-state=existing") {
+			t.Errorf("got the command %q, want --initial-cluster-state=existing in it", command)
 		}
 		if strings.Contains(told, "apiVersion") || !strings.Contains(told, "etcd.yaml contains the configuration for starting member m2") {
 			t.Errorf("stdout has the manifest, or nothing says where it is:\n%s", told)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Text from a web page has spaces, dashes and quotes that only look right. An error says where they are, and shows no password.
@@ -41,9 +42,9 @@ func TestPastedText(t *testing.T) {
 	} {
 		t.Setenv("ETCDCTL_ENDPOINTS", c.variable)
 		err := explainPasted(t.Context(), c.err, c.args)
-		if fail.Hint(err) != c.want || err.Error() != c.err.Error() || errors.Is(err, fail.ErrUsage) != errors.Is(c.err, fail.ErrUsage) {
-			t.Errorf("%s: %v (hint: %q), expected the hint %q", c.name, err, fail.Hint(err), c.want)
-		}
+		expect.Equal(t, c.name+": hint", fail.Hint(err), c.want)
+		expect.Equal(t, c.name+": error", err.Error(), c.err.Error())
+		expect.Equal(t, c.name+": is a usage error", errors.Is(err, fail.ErrUsage), errors.Is(c.err, fail.ErrUsage))
 		if strings.Contains(fail.Hint(err), "hunter") {
 			t.Errorf("%s: the hint contains the password", c.name)
 		}

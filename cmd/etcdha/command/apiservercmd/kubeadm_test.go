@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -29,8 +30,11 @@ func TestAgentWithoutKubeconfig(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if got := strings.Count(log.String(), "no kubeconfig was found"); got != want || want > 0 && !strings.Contains(log.String(), "--kubeconfig FILE") {
-			t.Errorf("%s: warned %d times\n%s", form, got, log.String())
+		if got := strings.Count(log.String(), "no kubeconfig was found"); got != want {
+			t.Errorf("%s: warned %d times, want %d:\n%s", form, got, want, log.String())
+		}
+		if want > 0 {
+			expect.Contains(t, log.String(), "--kubeconfig FILE")
 		}
 	}
 }

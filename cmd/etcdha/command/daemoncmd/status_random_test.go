@@ -84,8 +84,11 @@ func expectOneWarning(t *testing.T, causes []status.Cause, m status.Member) {
 	}
 
 	isSilentVoter := !m.Learner && !m.Answers()
-	if len(about) > 1 || isSilentVoter && len(about) == 0 {
-		t.Errorf("%s has %d warnings: %q", label, len(about), about)
+	if len(about) > 1 {
+		t.Errorf("%s has %d warnings, want at most one: %q", label, len(about), about)
+	}
+	if isSilentVoter && len(about) == 0 {
+		t.Errorf("%s is a voter that does not answer, but has no warning", label)
 	}
 }
 

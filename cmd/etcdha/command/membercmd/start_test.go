@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -32,7 +33,7 @@ func TestOutHasEachMemberOnce(t *testing.T) {
 		}
 	}
 	unit, err := os.ReadFile(out)
-	if err != nil || strings.Count(string(unit), "ExecStart=") != 1 || !strings.Contains(string(unit), "--data-dir=/data/etcd ") || !strings.Contains(string(unit), "--wal-dir=/wal/etcd ") {
-		t.Errorf("%v\n%s", err, unit)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "number of ExecStart lines", strings.Count(string(unit), "ExecStart="), 1)
+	expect.Contains(t, string(unit), "--data-dir=/data/etcd ", "--wal-dir=/wal/etcd ")
 }

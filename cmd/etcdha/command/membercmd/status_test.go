@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -19,7 +20,9 @@ func TestMemberIsOneRow(t *testing.T) {
 	printMemberTable(&out, o)
 	rows := strings.Split(strings.TrimSpace(out.String()), "\n")
 	const down = "down: unexpected HTTP status code received from server: 502 (Bad Gateway)  -"
-	if len(rows) != 3 || !strings.Contains(rows[1], down) || !strings.Contains(rows[2], `m\t2\nand more  2`) || !strings.Contains(rows[2], down) {
-		t.Errorf("the table is\n%s", &out)
+	if len(rows) != 3 {
+		t.Fatalf("got %d rows, want 3:\n%s", len(rows), &out)
 	}
+	expect.Contains(t, rows[1], down)
+	expect.Contains(t, rows[2], `m\t2\nand more  2`, down)
 }

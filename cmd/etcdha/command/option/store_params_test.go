@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Other hosts get the credentials for the store, with the files that they name, and none for another kind of store.
@@ -23,8 +24,10 @@ func TestCredentialsForOtherHosts(t *testing.T) {
 		s := remote.Environment{Variables: make(map[string]string), Files: make(map[string][]byte)}
 		err := AddCredentials(s, url)
 		got := [3]string{s.Variables["AWS_SECRET_ACCESS_KEY"], s.Variables["AZURE_STORAGE_KEY"], string(s.Files["AZURE_CLIENT_CERTIFICATE_PATH"])}
-		if err != nil || got != want || s.Variables["AZURE_CLIENT_CERTIFICATE_PATH"] != "" {
-			t.Errorf("%s: %q, %v; want %q", url, got, err, want)
+		if err != nil {
+			t.Errorf("%s: %v", url, err)
 		}
+		expect.Equal(t, url+": credentials", got, want)
+		expect.Equal(t, url+": variable with the certificate path", s.Variables["AZURE_CLIENT_CERTIFICATE_PATH"], "")
 	}
 }
