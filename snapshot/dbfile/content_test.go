@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/coreos/go-semver/semver"
@@ -15,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -106,9 +106,9 @@ func TestContentOfOldVersions(t *testing.T) {
 		tx.UnsafeDelete(schema.Meta, schema.MetaTermKeyName)
 	})
 	r := agreesWithEtcdutl(t, snap)
-	if r.StorageVersion != "" || r.RaftTerm != 0 || r.RaftIndex != 4711 {
-		t.Errorf("version %q, term %d, index %d", r.StorageVersion, r.RaftTerm, r.RaftIndex)
-	}
+	expect.Equal(t, "storage version", r.StorageVersion, "")
+	expect.Equal(t, "raft term", r.RaftTerm, 0)
+	expect.Equal(t, "raft index", r.RaftIndex, 4711)
 	m.put("/registry/pods/default/a", nil)
 	m.Compact(2)
 	snap = alter(t, m.Snapshot(), func(tx backend.UnsafeReadWriter) {
@@ -180,9 +180,14 @@ func TestContentRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 			f := open(t, alter(t, m.Snapshot(), c.damage))
 			_, err := f.Inspect(t.Context())
 			var broken *dbfile.CorruptError
-			if !errors.As(err, &broken) || !strings.Contains(err.Error(), c.want) || broken.Page < 2 || !broken.Record {
-				t.Errorf("got %v, want a page and %q", err, c.want)
+			if !errors.As(err, &broken) {
+				t.Fatalf("got %v, want a CorruptError", err)
 			}
+			expect.Contains(t, err, c.want)
+			if broken.Page < 2 {
+				t.Errorf("got page %d, want a page after the two meta pages", broken.Page)
+			}
+			expect.Equal(t, "the damage is in a record", broken.Record, true)
 			if _, err := f.Content(t.Context()); !errors.Is(err, dbfile.ErrCorrupt) {
 				t.Errorf("Content: %v", err)
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -120,8 +121,11 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 			if isRecord(err) {
 				t.Errorf("%v names a record", err)
 			}
-			if v := judge(t, dbtest.Seal(db)); v.digest != nil || v.form != nil || v.inspect == nil {
-				t.Errorf("sealed after the damage: %+v", v)
+			resealed := judge(t, dbtest.Seal(db))
+			expect.ErrorIs(t, resealed.digest, nil)
+			expect.ErrorIs(t, resealed.form, nil)
+			if resealed.inspect == nil {
+				t.Error("Inspect accepts a file that was sealed after the damage, want an error")
 			}
 		})
 	}

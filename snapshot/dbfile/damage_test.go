@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -82,9 +82,12 @@ func refused(t *testing.T, v verdicts, format string, args ...any) (located bool
 func isAt(t *testing.T, err error, page int, words string) {
 	t.Helper()
 	var broken *dbfile.CorruptError
-	if !errors.As(err, &broken) || broken.Page != int64(page) || !strings.Contains(broken.What, words) {
-		t.Errorf("got %v, want page %d: %s", err, page, words)
+	if !errors.As(err, &broken) {
+		t.Errorf("got %v, want a CorruptError at page %d: %s", err, page, words)
+		return
 	}
+	expect.Equal(t, fmt.Sprintf("page of %q", err), broken.Page, int64(page))
+	expect.Contains(t, broken.What, words)
 }
 
 func TestSmallSnapshotIsSound(t *testing.T) {
@@ -96,10 +99,17 @@ func TestSmallSnapshotIsSound(t *testing.T) {
 	leaves := m.find(func(p imagePage) bool { return p.kind() == leafPage })
 	runs := m.find(func(p imagePage) bool { return len(p.b) > m.pageSize() })
 	r := inspect(t, snap)
-	if m.bucketRoot("key").kind() != branchPage || len(leaves) < 5 || len(runs) == 0 || r.FreePages == 0 || r.Leases != 5 {
-		t.Errorf("%d leaf pages, %d with overflow, %d free pages, %d leases; key bucket of type %d",
-			len(leaves), len(runs), r.FreePages, r.Leases, m.bucketRoot("key").kind())
+	expect.Equal(t, "page type of the key bucket's root", m.bucketRoot("key").kind(), branchPage)
+	if len(leaves) < 5 {
+		t.Errorf("got %d leaf pages, want at least 5", len(leaves))
 	}
+	if len(runs) == 0 {
+		t.Error("got no page with overflow, want at least one")
+	}
+	if r.FreePages == 0 {
+		t.Error("got no free page, want at least one")
+	}
+	expect.Equal(t, "leases", r.Leases, 5)
 }
 
 // Every byte of both meta pages, of the branch page and of a leaf page of the key bucket is changed, and a
@@ -211,17 +221,19 @@ func TestStrippedTrailer(t *testing.T) {
 	snap := smallSnapshot(t)
 	db := dbtest.Unseal(snap)
 	v := judge(t, db)
-	if v.open != nil || v.form != nil || v.inspect != nil || !errors.Is(v.digest, dbfile.ErrNoDigest) {
-		t.Errorf("%+v", v)
-	}
+	expect.ErrorIs(t, v.open, nil)
+	expect.ErrorIs(t, v.form, nil)
+	expect.ErrorIs(t, v.inspect, nil)
+	expect.ErrorIs(t, v.digest, dbfile.ErrNoDigest)
 	f := open(t, db)
 	if _, err := f.Trailer(); f.HasDigest() || !errors.Is(err, dbfile.ErrNoDigest) {
 		t.Errorf("trailer: %v", err)
 	}
 	whole := open(t, snap)
-	if got, err := whole.Trailer(); err != nil || !bytes.Equal(got[:], snap[len(db):]) || whole.Size() != int64(len(db)) {
-		t.Errorf("trailer %x, %v, of %d bytes", got, err, whole.Size())
-	}
+	trailer, err := whole.Trailer()
+	expect.NoError(t, err)
+	expect.Equal(t, "trailer", trailer[:], snap[len(db):])
+	expect.Equal(t, "size without the trailer", whole.Size(), int64(len(db)))
 }
 
 // After a crash, an unwritten block can be a page of zeros.

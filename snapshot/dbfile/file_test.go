@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -35,8 +36,10 @@ func TestOpenRefusesWhatIsNoDb(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f, err := dbfile.Open(bytes.NewReader(c.content), int64(len(c.content)))
-			if !errors.Is(err, dbfile.ErrCorrupt) || !strings.Contains(err.Error(), c.want) || f != nil {
-				t.Errorf("got %v, want %q", err, c.want)
+			expect.ErrorIs(t, err, dbfile.ErrCorrupt)
+			expect.Contains(t, err, c.want)
+			if f != nil {
+				t.Error("Open returned a file, want nil")
 			}
 		})
 	}

@@ -109,8 +109,11 @@ func (m *meter) bounded(t *testing.T, what string, db []byte, err error) {
 		t.Errorf("%s read %d bytes of a file of %d", what, m.read, len(db))
 	}
 	m.read = 0
-	if err != nil && !named(err) && !errors.Is(err, dbfile.ErrNotComparable) && !errors.Is(err, dbfile.ErrNoBucket) {
-		t.Errorf("%s: %v (%T)", what, err, err)
+	if err == nil || named(err) {
+		return
+	}
+	if !errors.Is(err, dbfile.ErrNotComparable) && !errors.Is(err, dbfile.ErrNoBucket) {
+		t.Errorf("%s: got %v (%T), want one of the package's errors", what, err, err)
 	}
 }
 
@@ -145,8 +148,17 @@ func examine(t *testing.T, db []byte) {
 	if records != r.Records || leases != int64(r.Leases) {
 		t.Errorf("%d records and %d leases, Inspect says %d and %d", records, leases, r.Records, r.Leases)
 	}
-	if r.TotalKeys < 0 || r.TotalKeys > r.Records || r.FreePages < 0 || r.SizeInUse < 3*r.PageSize || r.TotalSize > int64(len(db)) {
-		t.Errorf("impossible numbers in %+v", r)
+	if r.TotalKeys < 0 || r.TotalKeys > r.Records {
+		t.Errorf("got %d keys, want 0 to %d", r.TotalKeys, r.Records)
+	}
+	if r.FreePages < 0 {
+		t.Errorf("got %d free pages, want at least 0", r.FreePages)
+	}
+	if r.SizeInUse < 3*r.PageSize {
+		t.Errorf("got %d bytes in use, want at least three pages of %d", r.SizeInUse, r.PageSize)
+	}
+	if r.TotalSize > int64(len(db)) {
+		t.Errorf("got a total size of %d, want at most %d", r.TotalSize, len(db))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -22,6 +23,14 @@ import (
 // tally counts the compared answers by kind, so that a test can check that it has covered all kinds.
 type tally struct {
 	equal, uncompacted, later, cached, older, compacted int
+}
+
+// wantAtLeast fails the test if random input has produced too few cases of one kind.
+func wantAtLeast[N int | int64](t *testing.T, what string, got, want N) {
+	t.Helper()
+	if got < want {
+		t.Errorf("got %d %s, want at least %d", got, what, want)
+	}
 }
 
 // agreesWithLive compares the HashKV of a live member at each revision with that of the snapshot.
@@ -97,9 +106,12 @@ func TestHashKVAgreesWithLiveMember(t *testing.T) {
 			n.agreesWithLive(t, openMember(t, m.Path), snap, upTo(taken))
 		})
 	}
-	if n.equal < 3000 || n.uncompacted < 300 || n.later < 500 || n.cached < 20 || n.older < 100 || n.compacted < 1000 {
-		t.Errorf("too few answers of some kind: %+v", n)
-	}
+	wantAtLeast(t, "equal answers", n.equal, 3000)
+	wantAtLeast(t, "uncompacted answers", n.uncompacted, 300)
+	wantAtLeast(t, "later answers", n.later, 500)
+	wantAtLeast(t, "cached answers", n.cached, 20)
+	wantAtLeast(t, "older answers", n.older, 100)
+	wantAtLeast(t, "compacted answers", n.compacted, 1000)
 }
 
 // A member that has finished a compaction agrees with the snapshot of one that has not.
@@ -120,9 +132,9 @@ func TestHashKVOfUnfinishedCompaction(t *testing.T) {
 			})
 		}
 	}
-	if n.equal < 1000 || n.compacted < 1000 || n.older < 20 {
-		t.Errorf("too few answers of some kind: %+v", n)
-	}
+	wantAtLeast(t, "equal answers", n.equal, 1000)
+	wantAtLeast(t, "compacted answers", n.compacted, 1000)
+	wantAtLeast(t, "older answers", n.older, 20)
 }
 
 func TestHashKVOfAKeyThatIsPutAndDeletedAtOnce(t *testing.T) {
@@ -227,7 +239,9 @@ func TestHashKVWhereNewestRevisionIsCompacted(t *testing.T) {
 	want, now, err := live.KV.HashStorage().HashByRev(0)
 	must.Do(err)
 	got, err := open(t, snap).HashKV(t.Context(), now, want.CompactRevision)
-	if err != nil || got != want.Hash || now != 4 {
-		t.Errorf("HashKV(%d, %d) is %08x, %v; the member says %08x", now, want.CompactRevision, got, err, want.Hash)
+	expect.NoError(t, err)
+	expect.Equal(t, "current revision", now, 4)
+	if got != want.Hash {
+		t.Errorf("HashKV(%d, %d) is %08x, want the member's %08x", now, want.CompactRevision, got, want.Hash)
 	}
 }

@@ -1,7 +1,6 @@
 package dbfile_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -91,12 +91,11 @@ func TestForEachRecordIsTheHistory(t *testing.T) {
 		var kv mvccpb.KeyValue
 		must.Do(proto.Unmarshal([]byte(want[0].value), &kv))
 		rev := mvcc.BytesToRev([]byte(want[0].key))
-		if r.Main != rev.Main || r.Sub != rev.Sub || r.Tombstone != mvcc.IsTombstone([]byte(want[0].key)) {
-			t.Errorf("record at %d.%d, tombstone %v; want %+v", r.Main, r.Sub, r.Tombstone, rev)
-		}
-		if !bytes.Equal(r.Key, kv.Key) || !bytes.Equal(r.Value, kv.Value) || r.CreateRevision != kv.CreateRevision ||
-			r.ModRevision != kv.ModRevision || r.Version != kv.Version || r.Lease != kv.Lease {
-			t.Errorf("record at %d.%d is %+v, want %+v", r.Main, r.Sub, r, &kv)
+		what := fmt.Sprintf("record at %d.%d", r.Main, r.Sub)
+		expect.Equal(t, what+": revision", mvcc.Revision{Main: r.Main, Sub: r.Sub}, rev)
+		expect.Equal(t, what+": tombstone", r.Tombstone, mvcc.IsTombstone([]byte(want[0].key)))
+		if !sameFields(r, &kv) {
+			t.Errorf("%s is %+v, want %+v", what, r, &kv)
 		}
 		if r.Tombstone {
 			tombstones++
@@ -153,8 +152,11 @@ func TestForEachLiveIsTheKeySpace(t *testing.T) {
 			last := int64(0)
 			err := open(t, snap).ForEachLive(t.Context(), func(r dbfile.Record) error {
 				kv := want[string(r.Key)]
-				if kv == nil || !sameFields(r, kv) || r.Main < last {
-					t.Errorf("seed %d: record of %s at %d after %d, want %v", seed, r.Key, r.Main, last, kv)
+				if kv == nil || !sameFields(r, kv) {
+					t.Errorf("seed %d: got the record %+v of %s, want %v", seed, r, r.Key, kv)
+				}
+				if r.Main < last {
+					t.Errorf("seed %d: got revision %d after %d, want ascending order", seed, r.Main, last)
 				}
 				delete(want, string(r.Key))
 				last = r.Main

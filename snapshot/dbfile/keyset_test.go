@@ -7,6 +7,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -31,8 +32,11 @@ func TestKeySetAgainstMap(t *testing.T) {
 	live := int64(0)
 	for k, want := range oracle {
 		main, tombstone, ok := set.newest([]byte(k))
-		if !ok || main != want.main || tombstone != want.tombstone {
-			t.Fatalf("%s: %d, tombstone %v, %v; want %+v", k, main, tombstone, ok, want)
+		if !ok {
+			t.Fatalf("%s is missing, want %+v", k, want)
+		}
+		if main != want.main || tombstone != want.tombstone {
+			t.Fatalf("%s: got revision %d, tombstone %v; want %+v", k, main, tombstone, want)
 		}
 		if !want.tombstone {
 			live++
@@ -82,9 +86,10 @@ func TestKeySetHoldsAnyRevision(t *testing.T) {
 		for _, tombstone := range []bool{true, false} {
 			set.put(Record{Main: main, Key: []byte("a"), Tombstone: tombstone})
 			got, dead, ok := set.newest([]byte("a"))
-			if got != main || dead != tombstone || !ok {
-				t.Errorf("put %d, tombstone %v; got %d, %v, %v", main, tombstone, got, dead, ok)
-			}
+			what := fmt.Sprintf("revision %d, tombstone %v", main, tombstone)
+			expect.Equal(t, what+": found", ok, true)
+			expect.Equal(t, what+": revision", got, main)
+			expect.Equal(t, what+": tombstone", dead, tombstone)
 			if alive := set.live() == 1; alive == tombstone {
 				t.Errorf("at %d, tombstone %v: %d live keys", main, tombstone, set.live())
 			}

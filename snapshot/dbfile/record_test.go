@@ -2,7 +2,6 @@ package dbfile_test
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"math"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -50,8 +50,12 @@ func TestParseRecordReadsWhatEtcdWrites(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := dbfile.ParseRecord(revisionKey(c.main, c.sub, c.tombstone), must.Get(proto.Marshal(c.kv)))
-			if err != nil || r.Main != c.main || r.Sub != c.sub || r.Tombstone != c.tombstone || !sameFields(r, c.kv) {
-				t.Errorf("got %d.%d, tombstone %v, of %.40q: %v", r.Main, r.Sub, r.Tombstone, r.Key, err)
+			expect.NoError(t, err)
+			expect.Equal(t, "main revision", r.Main, c.main)
+			expect.Equal(t, "sub revision", r.Sub, c.sub)
+			expect.Equal(t, "tombstone", r.Tombstone, c.tombstone)
+			if !sameFields(r, c.kv) {
+				t.Errorf("the record of %.40q differs from the encoded key-value of %.40q", r.Key, c.kv.Key)
 			}
 		})
 	}
@@ -113,9 +117,11 @@ func TestParseRecordRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := dbfile.ParseRecord(c.key, c.value)
 			var broken *dbfile.CorruptError
-			if !errors.As(err, &broken) || !strings.Contains(broken.What, c.want) || broken.Page != -1 {
-				t.Errorf("%s = %s: got %v, want %q", hex.EncodeToString(c.key), hex.EncodeToString(c.value), err, c.want)
+			if !errors.As(err, &broken) {
+				t.Fatalf("%x = %x: got %v, want a CorruptError", c.key, c.value, err)
 			}
+			expect.Contains(t, broken.What, c.want)
+			expect.Equal(t, "page", broken.Page, -1)
 		})
 	}
 }

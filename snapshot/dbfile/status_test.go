@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -71,17 +72,17 @@ func TestStatusOfRandomHistories(t *testing.T) {
 			}
 		})
 	}
-	if compacted < 50 || shrunk < 50 || empty < 5 {
-		t.Errorf("only %d histories were compacted, %d had free pages, %d ended empty", compacted, shrunk, empty)
-	}
+	wantAtLeast(t, "compacted histories", compacted, 50)
+	wantAtLeast(t, "histories with free pages", shrunk, 50)
+	wantAtLeast(t, "histories that ended empty", empty, 5)
 }
 
 func TestStatusOfNewCluster(t *testing.T) {
 	m := newMember(t)
 	r := agreesWithEtcdutl(t, m.Snapshot())
-	if r.Records != 0 || r.Revision != 0 || r.TotalKeys != 0 {
-		t.Errorf("new cluster has %d records, revision %d, %d keys", r.Records, r.Revision, r.TotalKeys)
-	}
+	expect.Equal(t, "records", r.Records, 0)
+	expect.Equal(t, "revision", r.Revision, 0)
+	expect.Equal(t, "keys", r.TotalKeys, 0)
 }
 
 // A live db can have a stored freelist, two different meta pages, and space after its last page. A snapshot

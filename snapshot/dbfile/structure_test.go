@@ -58,8 +58,11 @@ func sameBuckets(t *testing.T, f *dbfile.File, path string) {
 			c := b.Cursor()
 			wantKey, wantValue := c.First()
 			err := f.ForEach(t.Context(), string(name), nil, func(k, v []byte) error {
-				if !bytes.Equal(k, wantKey) || !bytes.Equal(v, wantValue) || (v == nil) != (wantValue == nil) {
+				if !bytes.Equal(k, wantKey) || !bytes.Equal(v, wantValue) {
 					return fmt.Errorf("pair %.40q = %.40q, want %.40q = %.40q", k, v, wantKey, wantValue)
+				}
+				if (v == nil) != (wantValue == nil) {
+					return fmt.Errorf("value of %.40q is nil: got %t, want %t", k, v == nil, wantValue == nil)
 				}
 				wantKey, wantValue = c.Next()
 				return nil

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -69,9 +70,9 @@ func TestEncryptionNamesAreBounded(t *testing.T) {
 	for _, n := range v.Encrypted {
 		sum += n
 	}
-	if len(v.Encrypted) != 65 || v.Encrypted["(others)"] != 500-64 || sum != 500 {
-		t.Errorf("%d names for %d values, %d of them others", len(v.Encrypted), sum, v.Encrypted["(others)"])
-	}
+	expect.Equal(t, "number of names", len(v.Encrypted), 65)
+	expect.Equal(t, "values under (others)", v.Encrypted["(others)"], 500-64)
+	expect.Equal(t, "encrypted values", sum, 500)
 }
 
 // Superseded records count, too.
@@ -93,9 +94,10 @@ func TestValuesOfHistory(t *testing.T) {
 			t.Errorf("no value of %s", name)
 		}
 	}
-	if sum != puts || r.Values.Protobuf == 0 || r.Values.JSON == 0 || r.Values.Other == 0 {
-		t.Errorf("%+v of %d puts", r.Values, puts)
-	}
+	expect.Equal(t, "values of all kinds", sum, puts)
+	wantAtLeast(t, "protobuf values", r.Values.Protobuf, 1)
+	wantAtLeast(t, "JSON values", r.Values.JSON, 1)
+	wantAtLeast(t, "other values", r.Values.Other, 1)
 	if r.Records <= puts {
 		t.Errorf("%d records with %d puts", r.Records, puts)
 	}
