@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -45,8 +46,11 @@ func TestAPruneNeedsNoRoom(t *testing.T) {
 		store.upload(life, "20260130T000000Z-r8-0001", "db.zst", today.AddDate(0, 0, -2))
 		store.upload(life, "20260130T000000Z-r8-0002", "db.zst", today.Add(-time.Hour))
 		p := plan(t, &snapshot.Catalog{Store: store, Cluster: "prod"})
-		if got := names(p.Leftovers); len(got) != 1 || !strings.HasSuffix(got[0], "-0001") || len(p.Remove()) == 0 {
-			t.Errorf("%v: leftovers %q, %d backups to remove", reason, got, len(p.Remove()))
+		if got := names(p.Leftovers); len(got) != 1 || !strings.HasSuffix(got[0], "-0001") {
+			t.Errorf("%v: got the leftovers %q, want only the one that ends in -0001", reason, got)
+		}
+		if len(p.Remove()) == 0 {
+			t.Errorf("%v: the plan removes no backup, want at least one", reason)
 		}
 	}
 	store := &timed{memory: january(), err: errDown}
@@ -75,9 +79,10 @@ func TestLaterReportIsTheNewest(t *testing.T) {
 	must.Do(c.AddReport(t.Context(), b, ahead))
 	must.Do(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: failed}))
 	again, _ := list(t, c)
-	if r, err := c.LatestReport(t.Context(), again[0], snapshot.ReportVerification); err != nil || r.Passed || !r.Time.Equal(start) {
-		t.Errorf("latest %+v, error %v", r, err)
-	}
+	r, err := c.LatestReport(t.Context(), again[0], snapshot.ReportVerification)
+	expect.NoError(t, err)
+	expect.Equal(t, "the latest report has passed", r.Passed, false)
+	expect.Equal(t, "time of the latest report", r.Time, start)
 }
 
 func TestLatestIsNotWhatIsDatedInTheFuture(t *testing.T) {
@@ -141,9 +146,11 @@ func TestForbiddenManifest(t *testing.T) {
 		return store.Open(ctx, key)
 	}}}
 	backups, problems := list(t, c)
-	if len(backups) != 3 || len(problems) != 1 || problems[0].ID != "20260102T000000Z-r8-beef" {
-		t.Errorf("%q, problems %v", ids(backups), problems)
+	expect.Equal(t, "number of backups", len(backups), 3)
+	if len(problems) != 1 {
+		t.Fatalf("got %d problems, want 1: %+v", len(problems), problems)
 	}
+	expect.Equal(t, "backup with a problem", problems[0].ID, "20260102T000000Z-r8-beef")
 }
 
 // A backup may be removed only while the backups that replace it exist.

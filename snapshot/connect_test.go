@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -74,9 +75,11 @@ func TestADeadEndpointAmongThreeIsTolerated(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if len(c.Members) != 2 || c.Members[0].ID != 1 || c.Members[1].ID != 3 {
-		t.Errorf("members %v", c.Members)
+	if len(c.Members) != 2 {
+		t.Fatalf("got %d members, want 2: %+v", len(c.Members), c.Members)
 	}
+	expect.Equal(t, "ID of the first member", c.Members[0].ID, 1)
+	expect.Equal(t, "ID of the second member", c.Members[1].ID, 3)
 	if !strings.Contains(log.String(), "endpoint does not answer") || !strings.Contains(log.String(), dead+": connection refused") {
 		t.Errorf("log %q", log.String())
 	}
@@ -264,7 +267,6 @@ func TestSilentEndpoint(t *testing.T) {
 	cfg := config("http://" + l.Addr().String())
 	cfg.CommandTimeout = 100 * time.Millisecond
 	_, err := snapshot.Connect(t.Context(), cfg, discard)
-	if err == nil || kindOf(err) != nil || !strings.Contains(err.Error(), cfg.Endpoints[0]) {
-		t.Errorf("error %v", err)
-	}
+	expect.Contains(t, err, cfg.Endpoints[0])
+	expect.ErrorIs(t, kindOf(err), nil)
 }

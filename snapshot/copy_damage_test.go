@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/storagetest"
 )
@@ -15,17 +16,18 @@ import (
 func TestDamagedRecordIsNotCopied(t *testing.T) {
 	for _, name := range []string{"holds/20261120T235211Z-0102-hold.json", "reports/20261120T235211Z-rehearsal.json"} {
 		for what, data := range map[string][]byte{"damaged": []byte("{"), "newer": sumAdded(`{"format":2`)} {
-			c := newCopying(t)
-			c.from.objects[c.key(name)] = data
-			copied, err := c.copy(t, c.to)
-			if err != nil || !copied.Data || copied.Added != 2 || copied.Damaged == nil || !strings.Contains(copied.Damaged.Error(), c.key(name)) {
-				t.Errorf("%s %s: %+v, error %v", what, name, copied, err)
-			}
-			if err := copied.Damaged; !errors.Is(err, map[string]error{"damaged": fail.ErrVerification, "newer": snapshot.ErrNewerFormat}[what]) {
-				t.Errorf("%s %s: error %v", what, name, err)
-			}
-			delete(c.from.objects, c.key(name))
-			c.wantSame(t, what)
+			t.Run(what+" "+name, func(t *testing.T) {
+				c := newCopying(t)
+				c.from.objects[c.key(name)] = data
+				copied, err := c.copy(t, c.to)
+				expect.ErrorIs(t, err, nil)
+				expect.Equal(t, "data was copied", copied.Data, true)
+				expect.Equal(t, "objects added", copied.Added, 2)
+				expect.Contains(t, copied.Damaged, c.key(name))
+				expect.ErrorIs(t, copied.Damaged, map[string]error{"damaged": fail.ErrVerification, "newer": snapshot.ErrNewerFormat}[what])
+				delete(c.from.objects, c.key(name))
+				c.wantSame(t, what)
+			})
 		}
 	}
 }

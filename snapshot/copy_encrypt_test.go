@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -25,8 +26,11 @@ func (v *vault) copyWith(t testing.TB, to storage.Store, o snapshot.CopyOptions)
 func (v *vault) wantEncrypted(t *testing.T, store *memory, key ageKey) {
 	t.Helper()
 	for _, object := range store.keys() {
-		if name := path.Base(object); strings.HasPrefix(name, "db") && name != "db.zst.age" || bytes.Contains(store.objects[object], []byte("/registry/pods")) {
-			t.Errorf("%s is not encrypted", object)
+		if name := path.Base(object); strings.HasPrefix(name, "db") && name != "db.zst.age" {
+			t.Errorf("got the object %s, want the name db.zst.age", object)
+		}
+		if bytes.Contains(store.objects[object], []byte("/registry/pods")) {
+			t.Errorf("%s is not encrypted: it contains /registry/pods", object)
 		}
 	}
 	c := &snapshot.Catalog{Store: store, Cluster: "prod", VerifyKeys: v.verifyKeys, Identities: key.identities}
@@ -55,10 +59,9 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 	must.Get(v.copyWith(t, plain, snapshot.CopyOptions{}))
 	for _, there := range []*memory{to, plain} {
 		_, err := v.copyWith(t, there, snapshot.CopyOptions{Recipients: newAgeKey(t).recipients})
-		if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "not encrypted to the requested recipients") ||
-			fail.Hint(err) != "copy it to another directory or prefix" {
-			t.Errorf("over another copy: %v, hint %q", err, fail.Hint(err))
-		}
+		expect.ErrorIs(t, err, fail.ErrUnsafe)
+		expect.Contains(t, err, "not encrypted to the requested recipients")
+		expect.Equal(t, "hint", fail.Hint(err), "copy it to another directory or prefix")
 	}
 
 	// What an interrupted plain copy has left does not stay beside the encrypted one, even if that was killed right after

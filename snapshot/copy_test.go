@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -121,8 +122,11 @@ func TestCopyResumes(t *testing.T) {
 			}
 			return err
 		}}
-		if copied, err := c.copy(t, counted); err != nil || !copied.Data || n > 0 && dataPuts != 0 {
-			t.Errorf("%s: %+v with %d puts of the data, error %v", what, copied, dataPuts, err)
+		if copied, err := c.copy(t, counted); err != nil || !copied.Data {
+			t.Errorf("%s: got %+v and the error %v, want the data to be copied", what, copied, err)
+		}
+		if n > 0 {
+			expect.Equal(t, what+": repeated puts of the data", dataPuts, 0)
 		}
 		c.wantSame(t, what)
 	}
@@ -168,10 +172,10 @@ func TestAnotherBackupWithTheSameIDIsNotTouched(t *testing.T) {
 	other.DB = sumOf([]byte("other content"))
 	c.to.commit(&other)
 	before := c.to.clone().objects
-	if copied, err := c.copy(t, c.to); !errors.Is(err, fail.ErrVerification) || copied != (snapshot.Copied{}) ||
-		!strings.Contains(err.Error(), "another backup with the same id exists") {
-		t.Errorf("%+v, error %v", copied, err)
-	}
+	copied, err := c.copy(t, c.to)
+	expect.ErrorIs(t, err, fail.ErrVerification)
+	expect.Contains(t, err, "another backup with the same id exists")
+	expect.Equal(t, "result", copied, snapshot.Copied{})
 	if diff := cmp.Diff(before, c.to.objects); diff != "" {
 		t.Errorf("objects of the target (-want +got):\n%s", diff)
 	}
@@ -188,9 +192,12 @@ func TestCopyToStoreOfTheSameSave(t *testing.T) {
 	if copied, err := c.copy(t, c.to); err != nil || copied != (snapshot.Copied{Added: 3}) {
 		t.Errorf("%+v, error %v", copied, err)
 	}
-	if backups, _ := list(t, &snapshot.Catalog{Store: c.to, Cluster: "prod"}); len(backups) != 1 || backups[0].Stored.Name != "db.zst" || !backups[0].Held() {
-		t.Errorf("%d backups", len(backups))
+	backups, _ := list(t, &snapshot.Catalog{Store: c.to, Cluster: "prod"})
+	if len(backups) != 1 {
+		t.Fatalf("got %d backups, want 1: %+v", len(backups), backups)
 	}
+	expect.Equal(t, "name of the data", backups[0].Stored.Name, "db.zst")
+	expect.Equal(t, "the backup is held", backups[0].Held(), true)
 	if c.to.objects[c.key("db.zst.age")] != nil || c.to.objects[c.key("manifest.sig")] != nil {
 		t.Errorf("the target has %q", c.to.keys())
 	}

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Under a CORRUPT alarm, the snapshot comes from a member with the data of the majority, whichever member the
@@ -51,9 +52,13 @@ func TestNoSnapshotOfCorruptData(t *testing.T) {
 				}
 				return
 			}
-			if !errors.Is(err, fail.ErrUnsafe) || !strings.HasPrefix(err.Error(), "no member to take a snapshot from") || !strings.Contains(fail.Hint(err), "--emergency") {
-				t.Errorf("chose %v, error %v (hint: %s)", m, err, fail.Hint(err))
+			if !errors.Is(err, fail.ErrUnsafe) {
+				t.Fatalf("chose %v with the error %v, want %v", m, err, fail.ErrUnsafe)
 			}
+			if want := "no member to take a snapshot from"; !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("got the error %q, want the prefix %q", err, want)
+			}
+			expect.Contains(t, fail.Hint(err), "--emergency")
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -240,8 +241,12 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 			}
 			dir := t.TempDir()
 			v, spool, err := catalog.VerifyBackup(test.ctx, k.backup, dir, newClock().Now)
-			if !errors.Is(err, test.want) || kindOf(err) != nil || spool != nil {
-				t.Errorf("verify: %+v, error %v, kind %v", v, err, kindOf(err))
+			if !errors.Is(err, test.want) {
+				t.Errorf("verify: got %+v and the error %v, want the error %v", v, err, test.want)
+			}
+			expect.ErrorIs(t, kindOf(err), nil)
+			if spool != nil {
+				t.Error("verify returned a spool, want nil")
 			}
 			if files := filesIn(dir); len(files) != 0 {
 				t.Errorf("left are %q", files)
@@ -270,8 +275,11 @@ func TestFetchWithCache(t *testing.T) {
 		k.store.objects[k.data] = step.stored
 		var got bytes.Buffer
 		err := k.catalog.Fetch(t.Context(), k.backup, &got)
-		if !errors.Is(err, step.want) || err == nil && !bytes.Equal(got.Bytes(), k.stream) {
-			t.Fatalf("fetch %d: %d bytes, error %v, want %v", i+1, got.Len(), err, step.want)
+		if !errors.Is(err, step.want) {
+			t.Fatalf("fetch %d: got the error %v, want %v", i+1, err, step.want)
+		}
+		if err == nil && !bytes.Equal(got.Bytes(), k.stream) {
+			t.Fatalf("fetch %d: got %d bytes that differ from the %d of the stream", i+1, got.Len(), len(k.stream))
 		}
 		if files, _ := os.ReadDir(k.catalog.CacheDir); len(files) != step.files {
 			t.Fatalf("fetch %d has left %v", i+1, files)

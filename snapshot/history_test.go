@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -91,10 +92,11 @@ func TestResolveSinceNamesUnreadableBackups(t *testing.T) {
 	}
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, problems, err := c.ResolveSince(t.Context(), time.Date(2026, 1, 1, 0, 30, 0, 0, time.UTC), nil)
-	if err != nil || len(backups) != 1 || backups[0].ID != read.ID {
-		t.Errorf("backups %v, %v", ids(backups), err)
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "backups", ids(backups), []string{read.ID})
+	if len(problems) != 1 {
+		t.Fatalf("got %d problems, want 1: %+v", len(problems), problems)
 	}
-	if len(problems) != 1 || problems[0].ID != newest.ID || !errors.Is(problems[0].Err, fail.ErrVerification) {
-		t.Errorf("problems %+v", problems)
-	}
+	expect.Equal(t, "backup with a problem", problems[0].ID, newest.ID)
+	expect.ErrorIs(t, problems[0].Err, fail.ErrVerification)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -143,8 +144,11 @@ func TestAHeldBackupIsNotPruned(t *testing.T) {
 	// A damaged hold counts as well, because it was not released.
 	store.objects[keyOf(backups[1].Manifest, "holds/20260101T000000Z-0001-hold.json")] = []byte("{")
 	p := plan(t, c)
-	if days(p, true) != "04 02 01" || !slices.Contains(p.Decisions[3].Reasons, "held") || !slices.Contains(p.Decisions[2].Reasons, "held") {
-		t.Errorf("keeps %s: %+v", days(p, true), p.Decisions)
+	expect.Equal(t, "days kept", days(p, true), "04 02 01")
+	for _, i := range []int{2, 3} {
+		if reasons := p.Decisions[i].Reasons; !slices.Contains(reasons, "held") {
+			t.Errorf("decision %d has the reasons %q, want held among them", i, reasons)
+		}
 	}
 	must.Do(c.Release(t.Context(), backups[0], snapshot.Hold{Time: start}))
 	if p := plan(t, c); days(p, true) != "04 02" {

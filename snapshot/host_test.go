@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
@@ -101,8 +102,13 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 				test.spoil(h)
 			}
 			s, log, err := h.save(t, snapshot.FromAuto)
-			if err != nil || !strings.Contains(log, "stopped copying the db file") || !strings.Contains(log, test.reason) {
-				t.Fatalf("error %v, log %s", err, log)
+			if err != nil {
+				t.Fatalf("save: %v\n%s", err, log)
+			}
+			for _, want := range []string{"stopped copying the db file", test.reason} {
+				if !strings.Contains(log, want) {
+					t.Fatalf("%q is missing in the log:\n%s", want, log)
+				}
 			}
 			wantSameBuckets(t, must.Get(os.ReadFile(s.file())), h.sent)
 		})
@@ -155,8 +161,10 @@ func TestWithoutALeaderTheHashProvesTheCopy(t *testing.T) {
 			s.options.Emergency = true
 			s.options.Member = must.Get(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromHost), true))
 			_, err := s.save()
-			if (err == nil) != (future == nil) || err != nil && !strings.Contains(err.Error(), "cannot confirm that the db file") {
-				t.Errorf("error %v", err)
+			if future == nil {
+				expect.NoError(t, err)
+			} else {
+				expect.Contains(t, err, "cannot confirm that the db file")
 			}
 		})
 	}
@@ -195,9 +203,11 @@ func TestADeadStoreDoesNotDelayTheStreamAfterADoubtfulCopy(t *testing.T) {
 		return errDown
 	}})
 	saved, err := s.save()
-	hasFile := saved != nil && saved.File
-	if !hasFile || err == nil || !strings.Contains(err.Error(), "to abort a cancelled upload") {
-		t.Fatalf("saved %+v, error %v", saved, err)
+	if saved == nil || !saved.File {
+		t.Fatalf("got %+v and the error %v, want FILE to be saved", saved, err)
+	}
+	if want := "to abort a cancelled upload"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got the error %v, want %q in it", err, want)
 	}
 	wantSameBuckets(t, must.Get(os.ReadFile(s.file())), h.sent)
 }

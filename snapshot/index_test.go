@@ -3,8 +3,10 @@ package snapshot_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/storagetest"
@@ -28,18 +30,23 @@ func TestIndexReadsNoObjects(t *testing.T) {
 		t.Errorf("%d operations", n)
 	}
 	began, ok := before.Began()
-	if before.ID != b.ID || before.Lineage != b.Cluster.Lineage || before.Records != 0 || !ok || !began.Equal(b.Started) {
-		t.Errorf("%+v, begun %v", before, began)
-	}
+	expect.Equal(t, "ID", before.ID, b.ID)
+	expect.Equal(t, "lineage", before.Lineage, b.Cluster.Lineage)
+	expect.Equal(t, "records before the report", before.Records, 0)
+	expect.Equal(t, "the start is known", ok, true)
+	expect.Equal(t, "start", began, b.Started)
 	must.Do(c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: passed}))
 	after := index()
-	if after.Records != 1 || after.Newest == before.Newest || !after.ReportedAt(snapshot.ReportVerification).Equal(start) || !after.ReportedAt(snapshot.ReportRehearsal).IsZero() {
-		t.Errorf("%+v", after)
+	expect.Equal(t, "records after the report", after.Records, 1)
+	if after.Newest == before.Newest {
+		t.Errorf("Newest is still %v, want it to change with the report", after.Newest)
 	}
+	expect.Equal(t, "time of the verification", after.ReportedAt(snapshot.ReportVerification), start)
+	expect.Equal(t, "time of the rehearsal", after.ReportedAt(snapshot.ReportRehearsal), time.Time{})
 	read, err := c.Read(t.Context(), after)
-	if err != nil || read.ID != b.ID || !read.ReportedAt(snapshot.ReportRehearsal, snapshot.ReportVerification).Equal(start) {
-		t.Errorf("%+v, %v", read, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "ID of the backup that was read", read.ID, b.ID)
+	expect.Equal(t, "time of its newest report", read.ReportedAt(snapshot.ReportRehearsal, snapshot.ReportVerification), start)
 	if gone, err := c.Gone(t.Context(), b); gone || err != nil {
 		t.Errorf("gone: %t, %v", gone, err)
 	}

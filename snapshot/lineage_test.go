@@ -3,12 +3,14 @@ package snapshot_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -72,9 +74,12 @@ func TestNamesakesWithoutOrigin(t *testing.T) {
 	store.commit(inLineage("c1-aaaaaaaa", "20260101T000000Z", 7, 4000), other)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	_, err := c.Resolve(t.Context(), "latest", nobody)
-	if several, ok := errors.AsType[*snapshot.LineagesError](err); !ok || len(several.Newest) != 2 || !errors.Is(err, fail.ErrUsage) {
-		t.Errorf("without a live cluster: %v", err)
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	several, ok := errors.AsType[*snapshot.LineagesError](err)
+	if !ok {
+		t.Fatalf("without a live cluster: got %v, want a LineagesError", err)
 	}
+	expect.Equal(t, "number of lineages in the error", len(several.Newest), 2)
 	if b, err := c.Resolve(t.Context(), "latest", answers(clusterID, 7, 4000)); err != nil || b.ID != "20260101T000000Z-r8-beef" {
 		t.Errorf("with the first cluster: %v, error %v", b, err)
 	}
@@ -85,9 +90,9 @@ func TestTimeBeforeTheLineage(t *testing.T) {
 	_, err := twoLineages().Resolve(t.Context(), "@2026-01-02T12:00:00Z", answers(clusterID, 2, 300))
 	text := `no backup "@2026-01-02T12:00:00Z" found in the current lineage (cluster history) prod/c1-bbbbbbbb`
 	hint := "the store has other lineages: on the command line, select a lineage with --cluster NAME/LINEAGE"
-	if !errors.Is(err, fail.ErrUsage) || err.Error() != text || fail.Hint(err) != hint {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
-	}
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	expect.Equal(t, "error", fmt.Sprint(err), text)
+	expect.Equal(t, "hint", fail.Hint(err), hint)
 }
 
 // A backup is compared with the live cluster only if both have the same lineage.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -142,9 +143,8 @@ func TestAMemberThatHoldsSomethingElse(t *testing.T) {
 	v := verified(t, dbtest.Replace(t, e.Snapshot(), "one, changed", "one, damaged"))
 	want := fmt.Sprintf("%08x on m1", must.Get(e.hashKV(8)).Hash)
 	got := live(t, v, newSource(t, e))
-	if got.Verdict != snapshot.Mismatch || !strings.Contains(got.Detail, want) || !strings.Contains(got.Detail, "HashKV at revision 8 is ") {
-		t.Errorf("%+v", got)
-	}
+	expect.Equal(t, "verdict", got.Verdict, snapshot.Mismatch)
+	expect.Contains(t, got.Detail, want, "HashKV at revision 8 is ")
 }
 
 func TestAMemberThatCannotSay(t *testing.T) {

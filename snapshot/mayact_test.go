@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -70,8 +71,13 @@ func TestSameLineageReadsOneManifest(t *testing.T) {
 		if !want {
 			s.RaftIndex--
 		}
-		if same, err := c.SameLife(t.Context(), backups[0], s); err != nil || same != want || len(opened) != 1 {
-			t.Errorf("%s: %v, %v, opened %q", text, same, err, opened)
+		same, err := c.SameLife(t.Context(), backups[0], s)
+		if err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+		expect.Equal(t, text+": same lineage", same, want)
+		if len(opened) != 1 {
+			t.Errorf("%s: opened %q, want one object", text, opened)
 		}
 	}
 }

@@ -295,7 +295,10 @@ func TestAMoveIsFoundInAStoreThatNobodyPrunes(t *testing.T) {
 	counted := &metered{Store: store}
 	c := &snapshot.Catalog{Store: counted, Cluster: "prod"}
 	last := c.BeforeMoves(t.Context(), must.Get(c.Index(t.Context())), &snapshot.Backup{Manifest: newest})
-	if len(last) != 1 || last[0].ID != want || counted.opened.Load() > 200 {
-		t.Errorf("found %v in %d manifests, want %s", last, counted.opened.Load(), want)
+	if len(last) != 1 || last[0].ID != want {
+		t.Errorf("found %v, want only %s", last, want)
+	}
+	if opened := counted.opened.Load(); opened > 200 {
+		t.Errorf("opened %d manifests, want at most 200", opened)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -176,8 +177,9 @@ func TestACloneDoesNotPruneTheLineageThatItTookOver(t *testing.T) {
 		return snapshot.Connect(ctx, both.cluster.Config(), discard)
 	}
 	plan := must.Get(both.catalog.PlanPrune(t.Context(), retention.Policy{Last: 1, Location: time.UTC}, time.Now().Add(time.Hour)))
-	if removed := plan.Remove(); len(plan.Decisions) != 4 || len(removed) != 1 || removed[0].Backup.ID != own.ID {
-		t.Errorf("decisions: %+v", plan.Decisions)
+	expect.Equal(t, "number of decisions", len(plan.Decisions), 4)
+	if removed := plan.Remove(); len(removed) != 1 || removed[0].Backup.ID != own.ID {
+		t.Errorf("the plan removes %+v, want only %s", removed, own.ID)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
@@ -167,7 +168,8 @@ func TestPartsOfLargeValues(t *testing.T) {
 	b := s.mustSave().Stores[0].Backup
 	store := newRanged(s.catalog.Store)
 	_, err := (&snapshot.Catalog{Store: store, Cluster: "prod"}).OpenHistory(t.Context(), b, t.TempDir())
-	if !errors.Is(err, snapshot.ErrWhole) || store.read < b.Stored.Size/4 || store.read > b.Stored.Size*9/10 {
-		t.Errorf("%v, and %d of %d bytes were read", err, store.read, b.Stored.Size)
+	expect.ErrorIs(t, err, snapshot.ErrWhole)
+	if store.read < b.Stored.Size/4 || store.read > b.Stored.Size*9/10 {
+		t.Errorf("read %d of %d bytes, want 25%% to 90%%", store.read, b.Stored.Size)
 	}
 }

@@ -1,12 +1,12 @@
 package snapshot_test
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -52,8 +52,9 @@ func TestTwoPrunesLeaveABackupOfEachDay(t *testing.T) {
 			must.Do(store.Delete(t.Context(), keyOf(manifestAt("20260106T020000Z"), "manifest.json")))
 		}
 	}})
-	if !errors.Is(err, snapshot.ErrChanged) || len(removed) < 3 || len(removed) == 25 {
-		t.Errorf("removed %q, error %v", removed, err)
+	expect.ErrorIs(t, err, snapshot.ErrChanged)
+	if len(removed) < 3 || len(removed) == 25 {
+		t.Errorf("removed %q, want at least 3 backups but not all 25", removed)
 	}
 	if !slices.ContainsFunc(store.keys(), func(key string) bool {
 		return path.Base(path.Dir(key)) == "20260106T010000Z-r8-beef" && isManifest(key)

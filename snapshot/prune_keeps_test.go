@@ -185,8 +185,14 @@ func TestChangesSinceThePlan(t *testing.T) {
 			change(store, c, backups[0])
 			before := store.clone().objects
 			err := apply(t.Context(), p, remove[2])
-			if !errors.Is(err, snapshot.ErrChanged) || !strings.HasPrefix(err.Error(), "remove backup "+first.ID+": ") || !strings.HasSuffix(err.Error(), text) {
-				t.Errorf("error %v", err)
+			if !errors.Is(err, snapshot.ErrChanged) {
+				t.Fatalf("got the error %v, want %v", err, snapshot.ErrChanged)
+			}
+			if want := "remove backup " + first.ID + ": "; !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("got the error %q, want the prefix %q", err, want)
+			}
+			if !strings.HasSuffix(err.Error(), text) {
+				t.Errorf("got the error %q, want the suffix %q", err, text)
 			}
 			if diff := cmp.Diff(before, store.objects); diff != "" {
 				t.Errorf("objects that are left (-want +got):\n%s", diff)

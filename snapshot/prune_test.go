@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -91,9 +92,10 @@ func TestPruneEndsWithItsTerm(t *testing.T) {
 			}
 		},
 	})
-	if !errors.Is(err, passive) || asked != 2 || removed != 1 || told != 3 {
-		t.Errorf("%d calls of MayAct, removed %d of %d: %v", asked, removed, told, err)
-	}
+	expect.ErrorIs(t, err, passive)
+	expect.Equal(t, "calls of MayAct", asked, 2)
+	expect.Equal(t, "removals that succeeded", removed, 1)
+	expect.Equal(t, "removals that were reported", told, 3)
 	if left, _ := list(t, c); len(left) != 3 {
 		t.Errorf("%d backups are left", len(left))
 	}
@@ -115,9 +117,12 @@ func TestPruneRemovesWhatThePlanSays(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)
-	if p.Lineage != life || days(p, true) != "04" || days(p, false) != "03 02 01" || len(p.Others)+len(p.Problems)+len(p.Leftovers) != 0 {
-		t.Errorf("plan %+v", p)
-	}
+	expect.Equal(t, "lineage", p.Lineage, life)
+	expect.Equal(t, "days kept", days(p, true), "04")
+	expect.Equal(t, "days removed", days(p, false), "03 02 01")
+	expect.Equal(t, "other lineages", p.Others, nil)
+	expect.Equal(t, "problems", p.Problems, nil)
+	expect.Equal(t, "leftovers", p.Leftovers, nil)
 	carryOut(t, p)
 	newest := manifestAt("20260104T000000Z")
 	if want := []string{keyOf(newest, "db.zst"), keyOf(newest, "manifest.json")}; !slices.Equal(store.keys(), want) {
@@ -148,9 +153,10 @@ func TestPlanHasOneLineage(t *testing.T) {
 		{Lineage: survivor, Backups: 1, Newest: emergency.Started},
 		{Lineage: future, Backups: 2, Newest: must.Get(time.Parse(idTime, "20270102T000000Z"))},
 	}
-	if p.Lineage != life || days(p, false) != "03 02 01" || len(p.Leftovers) != 0 {
-		t.Errorf("lineage %s, removes %s, others %+v, leftovers %+v", p.Lineage, days(p, false), p.Others, p.Leftovers)
-	} else if !reflect.DeepEqual(p.Others, want) {
+	expect.Equal(t, "lineage", p.Lineage, life)
+	expect.Equal(t, "days removed", days(p, false), "03 02 01")
+	expect.Equal(t, "leftovers", p.Leftovers, nil)
+	if !reflect.DeepEqual(p.Others, want) {
 		t.Errorf("other lineages (-want +got):\n%s", cmp.Diff(want, p.Others))
 	}
 	carryOut(t, p)
@@ -160,9 +166,10 @@ func TestPlanHasOneLineage(t *testing.T) {
 
 	c.Lineage = old // selected by name
 	p = plan(t, c)
-	if p.Lineage != old || days(p, false) != "02 01" || len(p.Others) != 3 || len(p.Leftovers) != 1 {
-		t.Errorf("lineage %s, removes %s, others %+v, leftovers %+v", p.Lineage, days(p, false), p.Others, p.Leftovers)
-	}
+	expect.Equal(t, "selected lineage", p.Lineage, old)
+	expect.Equal(t, "days removed from the selected lineage", days(p, false), "02 01")
+	expect.Equal(t, "number of other lineages", len(p.Others), 3)
+	expect.Equal(t, "number of leftovers", len(p.Leftovers), 1)
 	carryOut(t, p)
 	if len(store.objects) != before-6-5 {
 		t.Errorf("%d objects of %d are left", len(store.objects), before)
@@ -218,8 +225,14 @@ func TestUnreadableBackupsStay(t *testing.T) {
 			damage(store)
 			c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 			p := plan(t, c)
-			if len(p.Problems) != 1 || p.Problems[0].ID != second.ID || p.Problems[0].Lineage != life || days(p, false) != "03 01" || days(p, true) != "04" {
-				t.Fatalf("problems %v, removes %s, keeps %s", p.Problems, days(p, false), days(p, true))
+			if len(p.Problems) != 1 {
+				t.Fatalf("got %d problems, want 1: %+v", len(p.Problems), p.Problems)
+			}
+			if got := p.Problems[0]; got.ID != second.ID || got.Lineage != life {
+				t.Fatalf("got a problem with %s/%s, want %s/%s", got.Lineage, got.ID, life, second.ID)
+			}
+			if removed, kept := days(p, false), days(p, true); removed != "03 01" || kept != "04" {
+				t.Fatalf("the plan removes the days %q and keeps %q, want 03 01 and 04", removed, kept)
 			}
 			carryOut(t, p)
 			if store.objects[keyOf(second, "db.zst")] == nil || len(store.objects) < 4 {
@@ -241,9 +254,11 @@ func TestTheManifestIsDeletedFirst(t *testing.T) {
 	}}
 	p := must.Get(c.PlanPrune(t.Context(), lastOne, later(10)))
 	carryOut(t, p)
-	if len(p.Remove()) != 1 || len(deleted) == 0 || deleted[0] != "manifest.json" || deleted[1] != "db.zst.age" {
-		t.Errorf("deleted are %q", deleted)
+	expect.Equal(t, "number of backups to remove", len(p.Remove()), 1)
+	if len(deleted) < 2 {
+		t.Fatalf("deleted %q, want at least two objects", deleted)
 	}
+	expect.Equal(t, "first objects deleted", deleted[:2], []string{"manifest.json", "db.zst.age"})
 	if left := len(store.keys()); left != 6 {
 		t.Errorf("left are %q", store.keys())
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/snapshot"
@@ -31,11 +32,19 @@ func TestRecordHasItsSHA256(t *testing.T) {
 		must.Do(os.WriteFile(file, data, 0o600))
 		out := must.Get(exec.CommandContext(t.Context(), "sh", "-c", `head -c -83 "$0" | sha256sum`, file).Output())
 		var record struct{ SHA256 string }
-		if err := json.Unmarshal(data, &record); err != nil || record.SHA256 == "" || !strings.HasPrefix(string(out), record.SHA256+" ") {
-			t.Errorf("%s says %q, sha256sum says %q; %v", name, record.SHA256, out, err)
+		if err := json.Unmarshal(data, &record); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
-		if lines := strings.Split(string(data), "\n"); len(lines) < 8 || lines[0] != "{" || !strings.HasPrefix(lines[1], `  "`) {
-			t.Errorf("%s is not readable text: %.100q", name, data)
+		if record.SHA256 == "" || !strings.HasPrefix(string(out), record.SHA256+" ") {
+			t.Errorf("%s has the sum %q, want that of sha256sum: %q", name, record.SHA256, out)
+		}
+		lines := strings.Split(string(data), "\n")
+		if len(lines) < 8 {
+			t.Fatalf("%s has %d lines, want at least 8: %.100q", name, len(lines), data)
+		}
+		expect.Equal(t, name+": first line", lines[0], "{")
+		if !strings.HasPrefix(lines[1], `  "`) {
+			t.Errorf("%s: the second line is %q, want an indented field", name, lines[1])
 		}
 	}
 }
@@ -47,9 +56,11 @@ func TestFieldsMayBeAdded(t *testing.T) {
 	body := strings.TrimSuffix(string(must.Get(json.MarshalIndent(m, "", "  "))), "\n}")
 	store.objects[keyOf(m, "manifest.json")] = sumAdded(body + ",\n  \"colour\": \"red\"")
 	backups, problems := list(t, &snapshot.Catalog{Store: store, Cluster: "prod"})
-	if len(backups) != 1 || len(problems) != 0 || backups[0].Revision != 8 {
-		t.Errorf("%d backups, problems %v", len(backups), problems)
+	expect.Equal(t, "problems", problems, nil)
+	if len(backups) != 1 {
+		t.Fatalf("got %d backups, want 1: %+v", len(backups), backups)
 	}
+	expect.Equal(t, "revision", backups[0].Revision, 8)
 }
 
 // Under another name, a record could become the newest of its kind, or turn a release into a hold.
@@ -127,7 +138,8 @@ func TestRecordsAreInUTC(t *testing.T) {
 	data := store.objects[keyOf(b.Manifest, "holds/20261120T235211Z-0102-hold.json")]
 	var h snapshot.Hold
 	must.Do(json.Unmarshal(data, &h))
-	if h.Time.Format(time.RFC3339Nano) != "2026-11-20T23:52:11.000000001Z" || h.Backup != b.ID || h.Reason != "<audit> & more" || h.Format != 1 {
-		t.Errorf("%+v", h)
-	}
+	expect.Equal(t, "time", h.Time.Format(time.RFC3339Nano), "2026-11-20T23:52:11.000000001Z")
+	expect.Equal(t, "backup", h.Backup, b.ID)
+	expect.Equal(t, "reason", h.Reason, "<audit> & more")
+	expect.Equal(t, "format", h.Format, 1)
 }

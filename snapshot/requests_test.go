@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -119,8 +120,12 @@ func TestAStoreThatFailsBeginsNoLineage(t *testing.T) {
 			}
 			return store.Open(ctx, key)
 		}}}}
-		if saved, err := s.save(); (err == nil) != passes || passes && saved.Stores[0].Backup.Cluster.Lineage != life {
-			t.Errorf("beside %d backups: %+v, %v", backups, saved, err)
+		saved, err := s.save()
+		if (err == nil) != passes {
+			t.Fatalf("beside %d backups: got the error %v, want success: %t", backups, err, passes)
+		}
+		if passes {
+			expect.Equal(t, fmt.Sprintf("lineage beside %d backups", backups), saved.Stores[0].Backup.Cluster.Lineage, life)
 		}
 	}
 }
@@ -143,7 +148,7 @@ func TestTheSearchForOtherNamesEntersNoLineage(t *testing.T) {
 	}
 	c := &snapshot.Catalog{Store: dirsMetered{store}, Cluster: "prod"}
 	found := must.Get(c.LineagesElsewhere(t.Context(), "c1"))
-	if fmt.Sprint(found) != "map[cluster1:[c1-aaaaaaaa]]" || store.requests.Load() != 1+others || store.listed.Load() != 0 {
-		t.Errorf("found %v with %d requests, which listed %d objects", found, store.requests.Load(), store.listed.Load())
-	}
+	expect.Equal(t, "lineages", fmt.Sprint(found), "map[cluster1:[c1-aaaaaaaa]]")
+	expect.Equal(t, "requests", store.requests.Load(), 1+others)
+	expect.Equal(t, "objects listed", store.listed.Load(), 0)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -84,10 +85,12 @@ func TestNamesThatDecideNothing(t *testing.T) {
 	}
 	c := newWeek(t)
 	for _, test := range tests {
-		_, err := c.Resolve(t.Context(), test.ref, nil)
-		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), test.text) || !strings.Contains(fail.Hint(err), test.hint) {
-			t.Errorf("%s: error %v, hint %q", test.ref, err, fail.Hint(err))
-		}
+		t.Run(test.ref, func(t *testing.T) {
+			_, err := c.Resolve(t.Context(), test.ref, nil)
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, test.text)
+			expect.Contains(t, fail.Hint(err), test.hint)
+		})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -89,8 +90,11 @@ func TestFailedStoreListsNothing(t *testing.T) {
 // wantFileAlone asserts that FILE was kept and the store has no backup.
 func wantFileAlone(s *saving, saved *snapshot.Saved, e *etcd) {
 	s.Helper()
-	if saved == nil || !saved.File || saved.Stores[0].Backup != nil || saved.Stores[0].Err == nil {
-		s.Fatalf("saved %+v", saved)
+	if saved == nil || !saved.File {
+		s.Fatalf("got %+v, want FILE to be saved", saved)
+	}
+	if stored := saved.Stores[0]; stored.Backup != nil || stored.Err == nil {
+		s.Fatalf("got %+v from the store, want an error and no backup", stored)
 	}
 	if got := must.Get(os.ReadFile(s.file())); !bytes.Equal(got, e.Snapshot()) {
 		s.Errorf("FILE has %d bytes, want %d", len(got), len(e.Snapshot()))
@@ -162,9 +166,7 @@ func TestSaveKeepsOlderBackups(t *testing.T) {
 		}
 	}
 	backups, _ := list(t, s.catalog)
-	if len(backups) != 2 || backups[0].ID != first.ID || backups[1].ID != second.ID {
-		t.Errorf("backups %v", backups)
-	}
+	expect.Equal(t, "backups", ids(backups), []string{first.ID, second.ID})
 	if got, want := len(filesIn(filepath.Join(s.storage, "prod", first.Cluster.Lineage))), 4; got != want {
 		t.Errorf("the lineage has %d objects, want %d", got, want)
 	}

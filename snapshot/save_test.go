@@ -24,6 +24,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	etcdha "github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -70,8 +71,13 @@ func TestBrokenPipeDoesNotAffectTheStore(t *testing.T) {
 	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
 	s.options.Out = brokenPipe{}
 	saved, err := s.save()
-	if !errors.Is(err, syscall.EPIPE) || saved == nil || saved.File || saved.Stores[0].Backup == nil {
-		t.Errorf("saved %+v, error %v", saved, err)
+	expect.ErrorIs(t, err, syscall.EPIPE)
+	if saved == nil {
+		t.Fatal("got no result, want one with the stored backup")
+	}
+	expect.Equal(t, "the output was written", saved.File, false)
+	if saved.Stores[0].Backup == nil {
+		t.Errorf("got %+v from the store, want a backup", saved.Stores[0])
 	}
 }
 

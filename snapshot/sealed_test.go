@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -53,9 +54,10 @@ func TestManifestOfASealedBackup(t *testing.T) {
 			backups, _ := list(t, s.catalog)
 			b := backups[0]
 			data := s.objectOf(b, test.object)
-			if b.Compression != test.compression || b.Stored.Name != test.object || b.Stored.Sum != sumOf(data) || b.DB != sumOf(dbtest.Unseal(e.Snapshot())) {
-				t.Errorf("manifest %s", asJSON(b.Manifest))
-			}
+			expect.Equal(t, "compression", b.Compression, test.compression)
+			expect.Equal(t, "name of the stored object", b.Stored.Name, test.object)
+			expect.Equal(t, "sum of the stored object", b.Stored.Sum, sumOf(data))
+			expect.Equal(t, "sum of the db", b.DB, sumOf(dbtest.Unseal(e.Snapshot())))
 			if files := filesIn(s.storage); len(files) != 2 {
 				t.Errorf("the store holds %q", files)
 			}
@@ -169,23 +171,30 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 	c := &snapshot.Catalog{Store: counting(v.store, "db.zst.age", &opened), Cluster: "prod"}
 	for i, identities := range []*seal.Identities{nil, newAgeKey(t).identities} {
 		name := []string{"none", "another"}[i]
-		c.Identities = identities
-		var plain bytes.Buffer
-		err := c.Fetch(t.Context(), b, &plain)
-		if !errors.Is(err, seal.ErrNoIdentity) || kindOf(err) != nil || plain.Len() != 0 || !strings.HasPrefix(err.Error(), "fetch backup "+b.ID+": ") {
-			t.Errorf("%s: %d bytes, error %v", name, plain.Len(), err)
-		}
-		keys, compare, _ := strings.Cut(fail.Hint(err), "\n")
-		if keys != "give an identity (private key) whose public key has one of these fingerprints: "+b.Encryption.Recipients[0] ||
-			!strings.HasPrefix(compare, "to print the fingerprint of an age key: age-keygen -y FILE ") {
-			t.Errorf("%s: hint %q, %q", name, keys, compare)
-		}
-		if wrong := strings.Contains(err.Error(), "the given identity does not match"); wrong != (identities != nil) {
-			t.Errorf("%s: error %v", name, err)
-		}
-		if identities == nil && opened != 0 {
-			t.Errorf("the data was opened %d times without the right identity", opened)
-		}
+		t.Run(name, func(t *testing.T) {
+			c.Identities = identities
+			var plain bytes.Buffer
+			err := c.Fetch(t.Context(), b, &plain)
+			if !errors.Is(err, seal.ErrNoIdentity) {
+				t.Fatalf("got the error %v, want %v", err, seal.ErrNoIdentity)
+			}
+			expect.ErrorIs(t, kindOf(err), nil)
+			expect.Equal(t, "bytes fetched", plain.Len(), 0)
+			if want := "fetch backup " + b.ID + ": "; !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("got the error %q, want the prefix %q", err, want)
+			}
+			keys, compare, _ := strings.Cut(fail.Hint(err), "\n")
+			if keys != "give an identity (private key) whose public key has one of these fingerprints: "+b.Encryption.Recipients[0] ||
+				!strings.HasPrefix(compare, "to print the fingerprint of an age key: age-keygen -y FILE ") {
+				t.Errorf("%s: hint %q, %q", name, keys, compare)
+			}
+			if wrong := strings.Contains(err.Error(), "the given identity does not match"); wrong != (identities != nil) {
+				t.Errorf("%s: error %v", name, err)
+			}
+			if identities == nil && opened != 0 {
+				t.Errorf("the data was opened %d times without the right identity", opened)
+			}
+		})
 	}
 	verified, spool, err := c.VerifyBackup(t.Context(), b, "", newClock().Now)
 	if err != nil || spool != nil {
@@ -279,7 +288,6 @@ func TestManifestHasOnlyFingerprintsOfRecipients(t *testing.T) {
 	must.Do(s.options.Seal.Recipients.Add(line + " backup@example.com"))
 	b := s.mustSave().Stores[0].Backup
 	manifest := string(s.objectOf(b, "manifest.json"))
-	if !strings.Contains(manifest, `"`+ssh.FingerprintSHA256(public)+`"`) || strings.Contains(manifest, "AAAAC3NzaC1lZDI1NTE5") || strings.Contains(manifest, "example.com") {
-		t.Errorf("manifest %s", manifest)
-	}
+	expect.Contains(t, manifest, `"`+ssh.FingerprintSHA256(public)+`"`)
+	expect.Omits(t, manifest, "AAAAC3NzaC1lZDI1NTE5", "example.com")
 }

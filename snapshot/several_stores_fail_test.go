@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -69,8 +70,9 @@ func TestFailedStoreDoesNotAffectOthers(t *testing.T) {
 					saved, err := s.save()
 					s.wantKept(saved, broken)
 					s.wantBlamed(err, broken)
-					if !errors.Is(err, saved.Stores[broken].Err) || b.kind != nil && !errors.Is(err, b.kind) {
-						t.Errorf("error %v; want kind %v", err, b.kind)
+					expect.ErrorIs(t, err, saved.Stores[broken].Err)
+					if b.kind != nil {
+						expect.ErrorIs(t, err, b.kind)
 					}
 				}
 			})
@@ -85,8 +87,14 @@ func TestStoreFailureKeepsTheOutput(t *testing.T) {
 			s := newSeveral(t, 1, "out")
 			s.through(0, b.fault(s.stores[0]))
 			saved, err := s.save()
-			if err == nil || saved == nil || !saved.File || !bytes.Equal(s.out.Bytes(), s.etcd.Snapshot()) {
-				t.Errorf("the output has %d bytes, want %d; saved %+v, error %v", s.out.Len(), len(s.etcd.Snapshot()), saved, err)
+			if err == nil {
+				t.Error("the save succeeded, want the error of the store")
+			}
+			if saved == nil || !saved.File {
+				t.Errorf("got %+v and the error %v, want the output to be saved", saved, err)
+			}
+			if !bytes.Equal(s.out.Bytes(), s.etcd.Snapshot()) {
+				t.Errorf("the output's %d bytes differ from the %d of the snapshot", s.out.Len(), len(s.etcd.Snapshot()))
 			}
 		})
 	}
@@ -171,8 +179,11 @@ func TestStreamEndsWhenAllStoresFail(t *testing.T) {
 			s.wantUntouched()
 			return
 		}
-		if saved == nil || !saved.File || !bytes.Equal(must.Get(os.ReadFile(s.file())), stream) {
-			t.Errorf("FILE was not kept: %+v", saved)
+		if saved == nil || !saved.File {
+			t.Fatalf("got %+v, want FILE to be kept", saved)
+		}
+		if got := must.Get(os.ReadFile(s.file())); !bytes.Equal(got, stream) {
+			t.Errorf("FILE's %d bytes differ from the %d of the stream", len(got), len(stream))
 		}
 		s.wantNoTraces()
 	})

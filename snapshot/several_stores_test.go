@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -70,20 +71,28 @@ func (s *several) wantKept(saved *snapshot.Saved, broken int) {
 	for i, stored := range saved.Stores {
 		backups := s.listed(i)
 		if i == broken {
-			if stored.Backup != nil || stored.Err == nil || len(backups) != 0 {
-				s.Errorf("broken store %d: %+v; lists %q", i, stored, ids(backups))
+			if stored.Backup != nil || stored.Err == nil {
+				s.Errorf("broken store %d: got %+v, want an error and no backup", i, stored)
 			}
+			expect.Equal(s, fmt.Sprintf("backups in broken store %d", i), ids(backups), nil)
 			continue
 		}
-		if stored.Err != nil || stored.Backup == nil || len(backups) != 1 || backups[0].ID != stored.Backup.ID || stored.Catalog != s.options.Catalogs[i] {
-			s.Errorf("store %d: %+v; lists %q", i, stored, ids(backups))
+		if stored.Err != nil || stored.Backup == nil {
+			s.Errorf("store %d: got %+v, want a backup and no error", i, stored)
 			continue
+		}
+		expect.Equal(s, fmt.Sprintf("backups in store %d", i), ids(backups), []string{stored.Backup.ID})
+		if stored.Catalog != s.options.Catalogs[i] {
+			s.Errorf("result %d has the catalog %+v, want catalog %d of the options", i, stored.Catalog, i)
 		}
 		wantChecks(s, snapshot.Checks{stored.Check}, "stored bytes match")
 		wantWhole(s, s.stores[i], older{stored.Backup.ID: s.etcd.Snapshot()})
-		if other := saved.Stores[(broken+1)%len(s.stores)].Backup; other == nil || other.ID != stored.Backup.ID || other.Cluster.Lineage != stored.Backup.Cluster.Lineage {
-			s.Errorf("store %d has a different id or lineage: %s/%s", i, stored.Backup.Cluster.Lineage, stored.Backup.ID)
+		other := saved.Stores[(broken+1)%len(s.stores)].Backup
+		if other == nil {
+			s.Fatal("the store after the broken one has no backup")
 		}
+		expect.Equal(s, fmt.Sprintf("ID in store %d", i), stored.Backup.ID, other.ID)
+		expect.Equal(s, fmt.Sprintf("lineage in store %d", i), stored.Backup.Cluster.Lineage, other.Cluster.Lineage)
 	}
 	if saved.File != (s.options.File != "") {
 		s.Errorf("FILE is kept: %t", saved.File)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -82,8 +83,9 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 
 func wantNoKey(t *testing.T, what string, length int, data []byte, err error) {
 	t.Helper()
-	if !errors.Is(err, fail.ErrUsage) || length != 0 || !strings.Contains(err.Error(), "key.pem") {
-		t.Errorf("%s: key of %d bytes, error %v", what, length, err)
+	expect.Equal(t, what+": length of the key", length, 0)
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), "key.pem") {
+		t.Errorf("%s: got %v, want a usage error that names key.pem", what, err)
 		return
 	}
 	said := err.Error() + fail.Hint(err)
@@ -169,7 +171,10 @@ func TestUnreadableSignatureIsNotMissing(t *testing.T) {
 	v := newVault(t, true)
 	c := v.catalog(brokenAt(v.store, "manifest.sig", errDown))
 	backups, problems := list(t, c)
-	if len(backups) != 0 || len(problems) != 2 || !errors.Is(problems[0].Err, errDown) || kindOf(problems[0].Err) != nil {
-		t.Errorf("%d backups, problems %v", len(backups), problems)
+	expect.Equal(t, "backups", ids(backups), nil)
+	if len(problems) != 2 {
+		t.Fatalf("got %d problems, want 2: %+v", len(problems), problems)
 	}
+	expect.ErrorIs(t, problems[0].Err, errDown)
+	expect.ErrorIs(t, kindOf(problems[0].Err), nil)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -51,9 +52,10 @@ func TestSpoolFileHasNoName(t *testing.T) {
 		t.Errorf("the directory holds %q", files)
 	}
 	got := make([]byte, 4)
-	if n, err := s.ReadAt(got, 2); n != 4 || err != nil || string(got) != "cret" || s.Size() != 6 {
-		t.Errorf("read %q, %v; size %d", got[:n], err, s.Size())
-	}
+	n, err := s.ReadAt(got, 2)
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "bytes read", string(got[:n]), "cret")
+	expect.Equal(t, "size", s.Size(), 6)
 }
 
 // Readers see all written bytes in order, no matter when they start.
@@ -147,17 +149,14 @@ func TestContextEndsABlockedReader(t *testing.T) {
 }
 
 func TestSpoolErrors(t *testing.T) {
-	if _, err := snapshot.NewSpool(t.TempDir() + "/missing"); err == nil || !strings.Contains(err.Error(),
-		"make spool file: ") || !strings.Contains(fail.Hint(err), "exists and is writable") {
-		t.Errorf("spool in a missing directory: error %v, hint %q", err, fail.Hint(err))
-	}
+	_, err := snapshot.NewSpool(t.TempDir() + "/missing")
+	expect.Contains(t, err, "make spool file: ")
+	expect.Contains(t, fail.Hint(err), "exists and is writable")
 	s, _ := newSpool(t)
 	s.Close()
-	_, err := s.Write([]byte("x"))
-	if err == nil || !strings.Contains(err.Error(), "write spool: ") || !strings.Contains(fail.Hint(err),
-		"a spool directory with more free space") {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
-	}
+	_, err = s.Write([]byte("x"))
+	expect.Contains(t, err, "write spool: ")
+	expect.Contains(t, fail.Hint(err), "a spool directory with more free space")
 	if s.Size() != 0 {
 		t.Errorf("size %d", s.Size())
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -149,9 +150,10 @@ func TestVerifyNeedsSpaceForTheSpool(t *testing.T) {
 		return nil, errDown
 	}}
 	_, spool, err := k.catalog.VerifyBackup(t.Context(), k.backup, t.TempDir(), newClock().Now)
-	isRefused := err != nil && strings.Contains(err.Error(), "no room in ")
-	if !isRefused || spool != nil || !strings.Contains(fail.Hint(err), "a spool directory with more free space") {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
+	expect.Contains(t, err, "no room in ")
+	expect.Contains(t, fail.Hint(err), "a spool directory with more free space")
+	if spool != nil {
+		t.Error("verify returned a spool, want nil")
 	}
 }
 

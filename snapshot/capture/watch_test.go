@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
@@ -43,9 +44,10 @@ func TestAPartOfARevisionIsNeverTaken(t *testing.T) {
 	if err := r.receive(t.Context(), puts(1, 10, 11, 11, 13)); !errors.Is(err, errSkipped) {
 		t.Fatal(err)
 	}
-	if s := r.buffer.take(); s.First != 10 || s.Last != 11 || records(t, s) != 3 {
-		t.Errorf("revisions %d to %d", s.First, s.Last)
-	}
+	s := r.buffer.take()
+	expect.Equal(t, "first revision", s.First, 10)
+	expect.Equal(t, "last revision", s.Last, 11)
+	expect.Equal(t, "records", records(t, s), 3)
 }
 
 func TestRevisionsOutOfOrderEndTheWatch(t *testing.T) {

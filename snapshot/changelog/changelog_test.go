@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
@@ -96,8 +97,16 @@ func (w *written) spans() (text string) {
 func (w *written) read(from Position) (last int64, _ error) {
 	err := w.Read(w.t.Context(), from, func(s *Segment) error {
 		return s.ForEach(func(r Record) error {
-			if deleted := len(r.Key) == 18; !deleted && (!bytes.Contains(r.Value, fmt.Append(nil, r.Revision)) || r.Parsed.Lease != 7 || last > 0 && r.Revision != last+1) {
-				w.t.Errorf("revision %d after %d is %q", r.Revision, last, r.Value)
+			if deleted := len(r.Key) == 18; !deleted {
+				if !bytes.Contains(r.Value, fmt.Append(nil, r.Revision)) {
+					w.t.Errorf("revision %d has the value %q, want the revision in it", r.Revision, r.Value)
+				}
+				if r.Parsed.Lease != 7 {
+					w.t.Errorf("revision %d has the lease %d, want 7", r.Revision, r.Parsed.Lease)
+				}
+				if last > 0 && r.Revision != last+1 {
+					w.t.Errorf("got revision %d after %d, want %d", r.Revision, last, last+1)
+				}
 			}
 			last = r.Revision
 			return nil
@@ -182,8 +191,13 @@ func TestEveryDamageIsNamed(t *testing.T) {
 				if err := os.WriteFile(name, damaged, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				if last, err := w.read(Position{Number: 1}); last != 3 || !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "log/000000000002 in") {
-					t.Fatalf("%s, byte %d of %d: read up to revision %d: %v", compression, i, len(damaged), last, err)
+				what := fmt.Sprintf("%s, byte %d of %d", compression, i, len(damaged))
+				last, err := w.read(Position{Number: 1})
+				if last != 3 {
+					t.Fatalf("%s: read up to revision %d, want 3; error %v", what, last, err)
+				}
+				if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "log/000000000002 in") {
+					t.Fatalf("%s: got %v, want a verification error that names segment 2", what, err)
 				}
 			}
 		}
@@ -201,21 +215,24 @@ func TestSegmentsOfAnotherLogAreRefused(t *testing.T) {
 		"another lineage": {func(other *written) { other.Lineage = "1-3" }, `belongs to another lineage, "1-3"`},
 		"no signature":    {func(other *written) { other.signKey = nil }, "not signed by any"},
 	} {
-		w, other := newWritten(t), newWritten(t)
-		w.signKey, other.signKey, w.VerifyKeys = private, private, []ed25519.PublicKey{public}
-		if name == "no signature" { // on the same chain
-			other.add(1)
-		}
-		test.change(other)
-		w.add(3)
-		other.add(2)
-		w.hasAll()
-		if err := os.Rename(filepath.Join(other.dir, other.key(2)), w.files()[1]); err != nil {
-			t.Fatal(err)
-		}
-		if last, err := w.read(Position{Number: 1}); last != 3 || !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: read up to revision %d: %v", name, last, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			w, other := newWritten(t), newWritten(t)
+			w.signKey, other.signKey, w.VerifyKeys = private, private, []ed25519.PublicKey{public}
+			if name == "no signature" { // on the same chain
+				other.add(1)
+			}
+			test.change(other)
+			w.add(3)
+			other.add(2)
+			w.hasAll()
+			if err := os.Rename(filepath.Join(other.dir, other.key(2)), w.files()[1]); err != nil {
+				t.Fatal(err)
+			}
+			last, err := w.read(Position{Number: 1})
+			expect.Equal(t, "last revision read", last, 3)
+			expect.ErrorIs(t, err, fail.ErrVerification)
+			expect.Contains(t, err, test.want)
+		})
 	}
 }
 
@@ -228,9 +245,11 @@ func TestSpansEndAtHolesAndDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	index := w.index()
-	if got := w.spans(); got != "2-5 16-17 20-23" || index.Spans[0].Damage != nil || !strings.Contains(fmt.Sprint(index.Spans[1].Damage), "log/000000000004 is missing") {
-		t.Errorf("spans %s: %+v", got, index.Spans)
+	if got, want := w.spans(), "2-5 16-17 20-23"; got != want {
+		t.Fatalf("got the spans %q, want %q", got, want)
 	}
+	expect.ErrorIs(t, index.Spans[0].Damage, nil)
+	expect.Contains(t, index.Spans[1].Damage, "log/000000000004 is missing")
 }
 
 func TestReadingsAt(t *testing.T) {
@@ -269,7 +288,7 @@ func FuzzSegment(f *testing.F) {
 		s := &Segment{Header: Header{First: 4, Last: 5}, Records: data}
 		for _, err := range []error{headerErr, s.ForEach(func(Record) error { return nil })} {
 			if err != nil && len(data) > 0 && !errors.Is(err, fail.ErrVerification) {
-				t.Errorf("%v (%T)", err, err)
+				t.Errorf("got %v (%T), want a verification error", err, err)
 			}
 		}
 	})

@@ -2,11 +2,13 @@ package changelog
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -45,8 +47,12 @@ func TestHiddenSkipsWhatWasMerged(t *testing.T) {
 	for canSkip, most := range map[bool]int{true: 200, false: len(keys) + 10} {
 		store := &deletedLog{keys: keys, canSkip: canSkip}
 		found, err := w.Hidden(t.Context(), store, time.Time{})
-		if err != nil || len(found) != 5+2+3 || found[9].Key != w.key(segments) || store.listed > most {
-			t.Errorf("skipping %t: %d objects among %d listed, %v", canSkip, len(found), store.listed, err)
+		if err != nil || len(found) != 5+2+3 {
+			t.Fatalf("skipping %t: got %d objects and the error %v, want 10 objects", canSkip, len(found), err)
+		}
+		expect.Equal(t, fmt.Sprintf("skipping %t: last key", canSkip), found[9].Key, w.key(segments))
+		if store.listed > most {
+			t.Errorf("skipping %t: listed %d objects, want at most %d", canSkip, store.listed, most)
 		}
 	}
 }

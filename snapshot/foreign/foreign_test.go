@@ -15,7 +15,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 
 	"filippo.io/age"
@@ -24,6 +23,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/snapshot/foreign"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -135,8 +135,12 @@ func TestWhatOtherToolsStore(t *testing.T) {
 				t.Errorf("packed: %v, error %v", packed, err)
 			}
 			got, err := unpack(file, k.ids)
-			if err != nil || !bytes.HasPrefix(got, db[:len(db)-32]) || len(got) < len(db) {
-				t.Errorf("%d bytes of %d, error %v", len(got), len(db), err)
+			expect.NoError(t, err)
+			if len(got) < len(db) {
+				t.Errorf("got %d bytes, want at least %d", len(got), len(db))
+			}
+			if !bytes.HasPrefix(got, db[:len(db)-32]) {
+				t.Error("the unpacked bytes do not begin with the db")
 			}
 		})
 	}
@@ -212,9 +216,9 @@ func TestWhatCannotBeUnpacked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := unpack(test.file, test.ids)
-			if !errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.text) || !strings.Contains(fail.Hint(err), test.hint) {
-				t.Errorf("error %v, hint %q", err, fail.Hint(err))
-			}
+			expect.ErrorIs(t, err, test.kind)
+			expect.Contains(t, err, test.text)
+			expect.Contains(t, fail.Hint(err), test.hint)
 			if len(got) > 65<<20 {
 				t.Errorf("%d bytes were written", len(got))
 			}

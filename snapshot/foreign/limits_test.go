@@ -6,10 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/foreign"
 )
 
@@ -40,10 +40,14 @@ func TestLimitsOfArchives(t *testing.T) {
 		"many files in a zip":        {zipped(emptyFiles(entryLimit + 1)...), "more than 20000 entries"},
 		"a large directory of a zip": {zipped(emptyFiles(5 * entryLimit)...), "more than 20000 entries"},
 	} {
-		_, err := unpack(test.file, nil)
-		if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), test.text) || fail.Hint(err) == "" {
-			t.Errorf("%s: got %v, with the hint %q", name, err, fail.Hint(err))
-		}
+		t.Run(name, func(t *testing.T) {
+			_, err := unpack(test.file, nil)
+			expect.ErrorIs(t, err, fail.ErrVerification)
+			expect.Contains(t, err, test.text)
+			if fail.Hint(err) == "" {
+				t.Errorf("the error %v has no hint", err)
+			}
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -43,9 +44,9 @@ func TestRecipients(t *testing.T) {
 		t.Errorf("nobody was named: %v, %v", none, err)
 	}
 	one, err := keys.Recipients(keys.Option{Values: []string{identity.Recipient().String()}}, keys.Option{})
-	if err != nil || one.Len() != 1 || !(seal.Options{Recipients: one}).Format().Encrypted {
-		t.Errorf("%v, %v", one, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "recipients", one.Len(), 1)
+	expect.Equal(t, "the format is encrypted", seal.Options{Recipients: one}.Format().Encrypted, true)
 	if ids, err := keys.Identities(keys.Option{}, nil); ids != nil || err != nil {
 		t.Errorf("no identity was named: %v, %v", ids, err)
 	}

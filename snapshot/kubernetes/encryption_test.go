@@ -1,7 +1,6 @@
 package kubernetes_test
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,17 +58,21 @@ func TestSavedEncryptionConfig(t *testing.T) {
 		"without secret": {change("secret: ", "# "), `key "key1" of aescbc`},
 		"another key":    {change("key1", "key2"), "which is missing from " + file},
 	} {
-		expect.NoError(t, os.WriteFile(file, []byte(test.content), 0o600))
-		decrypter, err := kubernetes.ReadEncryptionConfig(file)
-		plain := []byte(nil)
-		if err == nil {
-			plain, err = decrypter.Decrypt([]byte(key), []byte(value))
-		}
-		if test.cause == "" && (err != nil || string(plain) != "{}") {
-			t.Errorf("%s: %q, %v", name, plain, err)
-		}
-		if test.cause != "" && (!errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), test.cause) || strings.Contains(err.Error(), "MDEy")) {
-			t.Errorf("%s: %v, want %q", name, err, test.cause)
-		}
+		t.Run(name, func(t *testing.T) {
+			expect.NoError(t, os.WriteFile(file, []byte(test.content), 0o600))
+			decrypter, err := kubernetes.ReadEncryptionConfig(file)
+			plain := []byte(nil)
+			if err == nil {
+				plain, err = decrypter.Decrypt([]byte(key), []byte(value))
+			}
+			if test.cause == "" {
+				expect.NoError(t, err)
+				expect.Equal(t, "decrypted value", string(plain), "{}")
+				return
+			}
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, test.cause)
+			expect.Omits(t, err, "MDEy")
+		})
 	}
 }

@@ -136,13 +136,20 @@ func TestDeletedNamespace(t *testing.T) {
 		"apiVersion: example.com/v1\nkind: Order\nmetadata:\n  name: first\n  namespace: shop\nspec:\n  total: 9007199254740993\n",
 		"apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: shop\n",
 	}
-	if len(manifests) != len(want) || result.Omitted != 1 || last != began-1 {
-		t.Fatalf("%+v: %q", result, manifests)
+	if len(manifests) != len(want) {
+		t.Fatalf("got %d manifests, want %d: %q", len(manifests), len(want), manifests)
+	}
+	if result.Omitted != 1 {
+		t.Fatalf("got %d omitted objects, want 1", result.Omitted)
+	}
+	if last != began-1 {
+		t.Fatalf("the last revision before the deletion is %d, want %d", last, began-1)
 	}
 	for i := range want {
-		if !strings.HasPrefix(manifests[i], want[i]) || strings.Contains(manifests[i], "status") || strings.Contains(manifests[i], "null") {
-			t.Errorf("manifest %d is\n%s\nwant\n%s", i, manifests[i], want[i])
+		if !strings.HasPrefix(manifests[i], want[i]) {
+			t.Errorf("manifest %d is\n%s\nwant the prefix\n%s", i, manifests[i], want[i])
 		}
+		expect.Omits(t, manifests[i], "status", "null")
 	}
 	if diff := cmp.Diff(manifests, terminating, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("objects while the namespace ends (-want +got):\n%s", diff)
@@ -154,9 +161,8 @@ func TestDeletedNamespace(t *testing.T) {
 		t.Errorf("a raw pod: %q", manifests)
 	}
 	definitions, result := s.extract("", "", kubernetes.ExtractOptions{Revision: last})
-	if !result.Twice || !strings.Contains(definitions[1], "apiVersion: apiextensions.k8s.io/v1\n") || !strings.Contains(definitions[1], "      openAPIV3Schema:") {
-		t.Errorf("%+v: the definition of a custom resource is %s", result, definitions[1])
-	}
+	expect.Equal(t, "Twice", result.Twice, true)
+	expect.Contains(t, definitions[1], "apiVersion: apiextensions.k8s.io/v1\n", "      openAPIV3Schema:")
 }
 
 // A claim is applied before the StatefulSet that would make an empty one, whatever was changed last. An object of a namespace
@@ -167,9 +173,11 @@ func TestNothingStartsEmpty(t *testing.T) {
 	s.put("statefulsets/shop/db", &appsv1.StatefulSet{ObjectMeta: meta("db")})
 	s.put("persistentvolumeclaims/shop/data-db-0", &corev1.PersistentVolumeClaim{ObjectMeta: meta("data-db-0")})
 	manifests, result := s.extract("", "shop", kubernetes.ExtractOptions{})
-	if len(manifests) != 3 || !strings.Contains(manifests[1], "kind: PersistentVolumeClaim\n") || result.Cascade != 0 {
-		t.Errorf("%+v: %q", result, manifests)
+	if len(manifests) != 3 {
+		t.Fatalf("got %d manifests, want 3: %q", len(manifests), manifests)
 	}
+	expect.Contains(t, manifests[1], "kind: PersistentVolumeClaim\n")
+	expect.Equal(t, "Cascade", result.Cascade, 0)
 	began := s.put("namespaces/shop", &corev1.Namespace{ObjectMeta: marked(metav1.ObjectMeta{Name: "shop"})})
 	s.delete("persistentvolumeclaims/shop/data-db-0")
 	if manifests, result := s.extract("", "shop", kubernetes.ExtractOptions{}); len(manifests) != 2 || result.Cascade != began {
@@ -186,9 +194,12 @@ func TestAddresses(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		manifests, _ := s.extract("svc", "shop", kubernetes.ExtractOptions{KeepAddresses: keep})
 		all := strings.Join(manifests, "")
-		if strings.Contains(all, "10.96.0.7") != keep || strings.Contains(all, "30080") != keep || !strings.Contains(all, "clusterIP: None") {
-			t.Errorf("keep %v:\n%s", keep, all)
+		if keep {
+			expect.Contains(t, all, "10.96.0.7", "30080")
+		} else {
+			expect.Omits(t, all, "10.96.0.7", "30080")
 		}
+		expect.Contains(t, all, "clusterIP: None")
 	}
 }
 
@@ -273,10 +284,11 @@ func TestEncryptedAtRest(t *testing.T) {
 			t.Errorf("%s: %+v", provider, result)
 		}
 		_, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{})
-		if result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), `encrypted with key "key1" (provider `+provider) ||
-			!strings.Contains(fail.Hint(result.Errors[0]), "--encryption-config") {
-			t.Errorf("%s without its key: %+v", provider, result)
+		if result.Unread != 1 {
+			t.Fatalf("%s without its key: got %d unread objects, want 1: %+v", provider, result.Unread, result)
 		}
+		expect.Contains(t, result.Errors[0], `encrypted with key "key1" (provider `+provider)
+		expect.Contains(t, fail.Hint(result.Errors[0]), "--encryption-config")
 		s.put(key, "k8s:enc:"+provider+":v1:key1:short")
 		if _, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{Decrypter: decrypter}); result.Unread != 1 {
 			t.Errorf("%s, damaged: %+v", provider, result)

@@ -131,9 +131,9 @@ func TestKeysInUseAreBoundedAndShowNoValue(t *testing.T) {
 	for _, use := range uses {
 		unread += use.Unread
 	}
-	if len(uses) != 65 || unread != 200 || strings.Contains(fmt.Sprint(uses), "hunter2") {
-		t.Errorf("%d keys for %d objects: %v", len(uses), unread, uses)
-	}
+	expect.Equal(t, "number of keys", len(uses), 65)
+	expect.Equal(t, "unread objects", unread, 200)
+	expect.Omits(t, uses, "hunter2")
 }
 
 func TestTokenOpensTheKeyOfK3s(t *testing.T) {

@@ -73,8 +73,11 @@ func TestMemoryOfManyObjects(t *testing.T) {
 			return enough
 		})
 		// Beside the digests, there are the pages that are read, and the authors of the newest changes.
-		if limit := int64(2*24*many + 4<<20); !errors.Is(err, enough) || held < 0 || held > limit {
-			t.Errorf("%s holds %d KiB for %d objects, want at most %d: %v", look.name, held>>10, many, limit>>10, err)
+		if !errors.Is(err, enough) {
+			t.Errorf("%s: got the error %v, want %v", look.name, err, enough)
+		}
+		if limit := int64(2*24*many + 4<<20); held < 0 || held > limit {
+			t.Errorf("%s holds %d KiB for %d objects, want 0 to %d", look.name, held>>10, many, limit>>10)
 		}
 	}
 	runtime.KeepAlive([]*dbfile.File{db, empty})

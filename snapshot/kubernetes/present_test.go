@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
@@ -50,8 +51,10 @@ func TestOnlyWhatIsMissingOrChanged(t *testing.T) {
 		"both":    {true, true, []string{"name: deleted", "data: a|name: changed", "name: web"}},
 	} {
 		manifests, result := s.extract("", "shop", kubernetes.ExtractOptions{Revision: good, Present: s.db(), Missing: test.missing, Changed: test.changed})
-		if len(manifests) != len(test.want) || result.Ending != 1 || result.Same != 6-len(test.want) {
-			t.Errorf("%s: %+v, %q", name, result, manifests)
+		expect.Equal(t, name+": Ending", result.Ending, 1)
+		expect.Equal(t, name+": Same", result.Same, 6-len(test.want))
+		if len(manifests) != len(test.want) {
+			t.Errorf("%s: got %d manifests, want %d: %q", name, len(manifests), len(test.want), manifests)
 			continue
 		}
 		for i, want := range test.want {

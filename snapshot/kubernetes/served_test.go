@@ -51,9 +51,9 @@ spec:
         path: /
         pathType: ImplementationSpecific
 `
-	if len(manifests) != 1 || manifests[0] != want || result.Removed != 1 || result.Unread != 0 {
-		t.Errorf("%+v: %s", result, strings.Join(manifests, "---\n"))
-	}
+	expect.Equal(t, "manifests", manifests, []string{want})
+	expect.Equal(t, "Removed", result.Removed, 1)
+	expect.Equal(t, "Unread", result.Unread, 0)
 }
 
 // The beta version of a new type is served until the stable one is. The APIServices tell how new the server is.
@@ -101,10 +101,11 @@ func TestServedCustomResources(t *testing.T) {
 		}
 		manifests, result := s.extract("orders.example.com", "", o)
 		if test.want == "" {
-			if len(manifests) > 0 || result.Unread != 1 ||
-				!strings.Contains(result.Errors[0].Error(), "only the CRD's conversion webhook can convert it to v1beta2 or v1") {
-				t.Errorf("%s: %+v, %q", test.before, result, manifests)
+			expect.Equal(t, test.before+": manifests", manifests, nil)
+			if result.Unread != 1 {
+				t.Fatalf("%s: got %d unread objects, want 1: %+v", test.before, result.Unread, result)
 			}
+			expect.Contains(t, result.Errors[0], "only the CRD's conversion webhook can convert it to v1beta2 or v1")
 			continue
 		}
 		if len(manifests) != 1 || !strings.HasPrefix(manifests[0], "apiVersion: "+test.want+"\n") {
@@ -122,9 +123,10 @@ func TestOnlyMissingObjectsAreConverted(t *testing.T) {
 	revision := s.KV.Rev()
 	s.put("example.com/orders/shop/first", `{"apiVersion":"example.com/v1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
 	o := kubernetes.ExtractOptions{Revision: revision, Present: s.db(), Missing: true}
-	if manifests, result := s.extract("orders.example.com", "", o); len(manifests) > 0 || result.Same != 1 || result.Unread != 0 {
-		t.Errorf("%+v: %q", result, manifests)
-	}
+	manifests, result := s.extract("orders.example.com", "", o)
+	expect.Equal(t, "manifests", manifests, nil)
+	expect.Equal(t, "Same", result.Same, 1)
+	expect.Equal(t, "Unread", result.Unread, 0)
 	o.Missing, o.Changed = false, true
 	if manifests, result := s.extract("orders.example.com", "", o); len(manifests) > 0 || result.Unread != 1 {
 		t.Errorf("to compare contents: %+v: %q", result, manifests)

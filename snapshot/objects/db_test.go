@@ -118,12 +118,24 @@ func TestTimesComeFromLeases(t *testing.T) {
 			continue // after the last lease but one, the wrong clock cannot be recognized
 		}
 		from, to := timeline.Time(revision)
-		if at != start && from.After(at) || to.Before(at) || !from.IsZero() && to.Sub(from) > 7*time.Second {
-			t.Errorf("revision %d was written at %s, not from %s to %s", revision, at, from, to)
+		if at != start && from.After(at) {
+			t.Errorf("revision %d: the period begins at %s, want %s or earlier", revision, from, at)
+		}
+		if to.Before(at) {
+			t.Errorf("revision %d: the period ends at %s, want %s or later", revision, to, at)
+		}
+		if !from.IsZero() && to.Sub(from) > 7*time.Second {
+			t.Errorf("revision %d: the period lasts %s, want at most 7s", revision, to.Sub(from))
 		}
 		known, ok := timeline.Revision(at)
-		if !ok && at != start || known > revision+1 || ok && revision-known > 12 {
-			t.Errorf("at %s the revision was %d, not %d (%v)", at, revision, known, ok)
+		if !ok && at != start {
+			t.Errorf("at %s: no revision is known, want about %d", at, revision)
+		}
+		if known > revision+1 {
+			t.Errorf("at %s: got revision %d, want at most %d", at, known, revision+1)
+		}
+		if ok && revision-known > 12 {
+			t.Errorf("at %s: got revision %d, want at least %d", at, known, revision-12)
 		}
 	}
 	if revision, ok := timeline.Revision(start.Add(-time.Second)); ok {

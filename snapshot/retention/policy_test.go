@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
@@ -42,8 +43,11 @@ func TestPolicies(t *testing.T) {
 			b := retention.Backup{ID: "a", Started: time.Unix(1, 0), Verified: retention.Passed}
 			older := retention.Backup{ID: "b", Started: time.Unix(0, 0)}
 			plan := retention.Plan([]retention.Backup{b, older}, test.policy, time.Unix(9, 0))
-			if refused := test.want != ""; refused && (!plan[1].Keep || plan[1].Reasons[0] != "no policy: "+test.want) {
-				t.Errorf("the plan is %+v", plan)
+			if test.want != "" {
+				if !plan[1].Keep {
+					t.Fatalf("got the plan %+v, want the older backup to be kept", plan)
+				}
+				expect.Equal(t, "reason to keep the older backup", plan[1].Reasons[0], "no policy: "+test.want)
 			}
 		})
 	}
@@ -116,8 +120,12 @@ func FuzzParseDuration(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if d, err := retention.ParseDuration(s); err != nil && d != 0 || d < 0 || d%time.Hour != 0 {
-			t.Errorf("%q is %v, error %v", s, d, err)
+		d, err := retention.ParseDuration(s)
+		if err != nil && d != 0 {
+			t.Errorf("%q: got %v with the error %v, want 0", s, d, err)
+		}
+		if d < 0 || d%time.Hour != 0 {
+			t.Errorf("%q: got %v, want zero or more whole hours", s, d)
 		}
 	})
 }

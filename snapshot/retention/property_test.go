@@ -48,8 +48,11 @@ func orderly(h history, _ dice) error {
 	plan := h.plan()
 	for i := 1; i < len(plan); i++ {
 		older, newer := plan[i], plan[i-1]
-		if older.Started.After(newer.Started) || older.Started.Equal(newer.Started) && older.ID > newer.ID {
-			return fmt.Errorf("orderly: %s comes after %s", describe(older), describe(newer))
+		if older.Started.After(newer.Started) {
+			return fmt.Errorf("orderly: %s comes after %s, want the newest first", describe(older), describe(newer))
+		}
+		if older.Started.Equal(newer.Started) && older.ID > newer.ID {
+			return fmt.Errorf("orderly: %s comes after %s, want the higher ID first", describe(older), describe(newer))
 		}
 	}
 	return nil
@@ -59,8 +62,13 @@ func orderly(h history, _ dice) error {
 func reasoned(h history, _ dice) error {
 	for _, d := range h.plan() {
 		reasons := slices.Compact(slices.Sorted(slices.Values(d.Reasons)))
-		if len(reasons) == 0 || len(reasons) != len(d.Reasons) || reasons[0] == "" || !d.Keep && len(reasons) > 1 {
-			return fmt.Errorf("reasoned: %s", describe(d))
+		switch {
+		case len(reasons) == 0 || reasons[0] == "":
+			return fmt.Errorf("reasoned: %s has no reason, or an empty one", describe(d))
+		case len(reasons) != len(d.Reasons):
+			return fmt.Errorf("reasoned: %s repeats a reason", describe(d))
+		case !d.Keep && len(reasons) > 1:
+			return fmt.Errorf("reasoned: %s is removed for %d reasons, want one", describe(d), len(reasons))
 		}
 	}
 	return nil
