@@ -17,7 +17,7 @@ import (
 // arrivals has the times at which the segments of a log were seen in a store, at most sampleInterval late.
 type arrivals struct {
 	mu       sync.Mutex
-	segments []arrival // from number 1
+	segments []arrival // segments[0] is segment number 1
 }
 
 type arrival struct {
@@ -83,7 +83,7 @@ func (a *arrivals) of(ctx context.Context, revision int64) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("the capture has not stored revision %d within %s", revision, arrivalTimeout)
 }
 
-// lags waits until the store has all puts, and returns how long after its acknowledgement it had each.
+// lags waits until the store has all puts. For each put, it returns the time from its acknowledgement to its arrival in the store.
 func (a *arrivals) lags(ctx context.Context, puts []put) ([]time.Duration, error) {
 	lags := make([]time.Duration, len(puts))
 	for i, p := range puts {

@@ -32,7 +32,7 @@ const (
 type item struct {
 	name          string
 	writes, reads float64 // requests
-	backups       float64 // that are downloaded
+	backups       float64 // number of downloaded backups
 	changes, rest float64 // downloaded bytes
 }
 
@@ -49,7 +49,7 @@ func (b *bill) item(name string) *item {
 	return b.item(name)
 }
 
-// add adds requests that a month has so many times.
+// add adds requests that are repeated the given number of times a month.
 func (b *bill) add(name string, requests []*request, times float64) {
 	it := b.item(name)
 	for _, r := range requests {
@@ -59,7 +59,7 @@ func (b *bill) add(name string, requests []*request, times float64) {
 			it.writes += times * (partsOfBackup + 2)
 		case r.method == http.MethodPut, r.method == http.MethodPost, r.isList:
 			it.writes += times
-		case r.method != http.MethodDelete: // which is free
+		case r.method != http.MethodDelete: // DELETE is free
 			it.reads += times
 		}
 		it.rest += times * float64(r.header.Load())

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// rates are the puts a second that are offered. Two cores carry the first one, and are saturated by the second.
+// rates are the puts a second that are offered. Two cores can sustain the first rate, and are saturated by the second.
 var rates = []int{2500, 10_000}
 
 func turnName(rate int, captured bool) string {
@@ -143,7 +143,7 @@ var captureRows = []struct {
 	{"lag of all puts, 50th and 99th percentile", lag},
 }
 
-// forPuts returns the seconds of a CPU time that 10,000 puts of a turn took.
+// forPuts returns the CPU seconds per 10,000 puts of a turn.
 func (u usage) forPuts(cpu time.Duration) float64 {
 	return cpu.Seconds() * 10_000 / float64(u.load.puts)
 }

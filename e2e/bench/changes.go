@@ -7,16 +7,16 @@ import (
 
 const (
 	changeSize  = 1 << 10 // bytes of the value of each change
-	changedKeys = 100_000 // changes go round these keys
+	changedKeys = 100_000 // the changes cycle through these keys
 )
 
-// base is the data that changes begin with. It is small, so that the changes are what is measured.
+// base is the data before the changes. It is small, so that the changes dominate the measurement.
 var base = shape{keys: 2000, valueSize: changeSize}
 
 // changedKey returns the key of change i, which base does not have.
 func changedKey(i int) []byte { return key("", 2*base.keys+i%changedKeys) }
 
-// changedValues are made once, to leave the cores to what is measured. They repeat at a distance far greater than a frame of zstd.
+// changedValues are generated once, so that this takes no CPU time during a measurement. They repeat only after many zstd frames.
 var changedValues = sync.OnceValue(func() (values [][]byte) {
 	for i := range 8192 {
 		values = append(values, value(0, i, changeSize))

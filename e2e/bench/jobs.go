@@ -12,13 +12,13 @@ import (
 type job struct {
 	name  string
 	steps []pipeline // one after the other
-	env   []string   // beside that of every command
-	clear []string   // files that it makes
+	env   []string   // added to the common environment
+	clear []string   // files that the job creates, to remove afterwards
 	store string     // the directory whose size is measured afterwards, or ""
 
 	besideWriter bool // a client writes meanwhile
 
-	do func(context.Context) (usage, error) // in place of steps, for work that the bench takes part in
+	do func(context.Context) (usage, error) // replaces steps, for work that runs partly in this process
 }
 
 // Names of jobs. Those without "etcdha" are of the stock tools.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// writers is how many puts are under way at most: enough that the cores limit them, and not the wait for the disk.
+// writers is the maximum number of concurrent puts. It is high enough that the CPU, and not the disk, limits the rate.
 const writers = 256
 
 // put is a put that the member has acknowledged.

@@ -164,7 +164,7 @@ func (o *options) wants(p part) bool {
 	return isPossible && (o.only == "" || o.only == p.name)
 }
 
-// copies is how often the db exists at most, with some room: in a snapshot and three members of a rehearsal, or in the
+// copies is the most copies of the db on disk, with a margin: in a snapshot and three members of a rehearsal, or in the
 // member, a snapshot, the spool and a store.
 const copies = 5
 

@@ -20,8 +20,8 @@ type usage struct {
 	anon     int64         // peak of anonymous memory in bytes; 0 if the system does not report it
 	stored   int64         // bytes in the store of the job
 	member   time.Duration // CPU time of the member
-	lostPuts float64       // that a writer would have made without the job
-	slowest  time.Duration // of the puts of that writer
+	lostPuts float64       // additional puts that a writer would have made without the job
+	slowest  time.Duration // the slowest put of that writer
 	etcds    time.Duration // of a rehearsal: the part in which its members start and compute their hashes
 	output   []byte        // of the last command
 	load     load          // of a turn of the writers

@@ -19,7 +19,7 @@ type request struct {
 	method string
 	key    string // or the prefix of a listing
 	isList bool
-	isPart bool         // it has a range
+	isPart bool         // the request has a Range header
 	body   atomic.Int64 // bytes
 	header atomic.Int64 // bytes
 }
@@ -29,7 +29,7 @@ func (r *request) isOfLog() bool { return strings.Contains(r.key, "/log/") }
 // meter is a proxy in front of the S3 server that records each request.
 type meter struct {
 	*httptest.Server
-	isFar atomic.Bool // each request takes a [roundTrip] more
+	isFar atomic.Bool // if set, each request is delayed by [roundTrip]
 
 	mu       sync.Mutex
 	requests []*request

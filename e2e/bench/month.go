@@ -106,7 +106,7 @@ func observe(ctx context.Context, w *jobs.Worker) error {
 }
 
 func (m *month) countMinute(ctx context.Context, active, passive *jobs.Worker, now time.Time) (err error) {
-	var asked []jobname.Name // by the passive daemon
+	var asked []jobname.Name // the jobs whose records the passive daemon reads
 	for _, j := range m.cluster.Jobs {
 		isCountedApart := j.Name == jobname.Verify || j.Name == jobname.Rehearse
 		switch {

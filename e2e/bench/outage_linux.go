@@ -87,7 +87,7 @@ func (s *site) oneFirst(ctx context.Context, r round) error {
 
 const kubeletHealth = "http://127.0.0.1:10248/healthz"
 
-// limit does only what no recovery can omit, after everything was stopped.
+// limit measures the lower bound of a recovery: only the unavoidable steps, after everything was stopped.
 func (s *site) limit(ctx context.Context, r round) error {
 	first := s.nodes[0]
 	const onAll = stock + "on 'cp1 cp2 cp3' "
@@ -111,7 +111,7 @@ func (s *site) limit(ctx context.Context, r round) error {
 	return s.checkData(ctx, s.nodes[:1])
 }
 
-// question ends the plan of recover.
+// question is the prompt that follows the plan of etcdha recover.
 const question = "Type yes: "
 
 // recover runs etcdha recover on a terminal, and approves its plan. Its steps appear in the progress.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// round has what each job used in one round, by its name.
+// round maps the name of each job to its usage in one round.
 type round map[string]usage
 
 func (o *options) newRounds() []round {
@@ -58,7 +58,7 @@ func (t *tools) measureUsual(ctx context.Context) ([]round, error) {
 	return rounds, t.measure(ctx, rounds, nil, t.restores())
 }
 
-// measureLarge runs the jobs whose memory must not depend on the size of the db once.
+// measureLarge runs each job once whose memory must not depend on the size of the db.
 func (t *tools) measureLarge(ctx context.Context) (round, error) {
 	large := make(round)
 	err := t.withMember(ctx, &t.o.large, func(m *member) error {

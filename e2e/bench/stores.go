@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// memoryStore takes a log faster than a disk, which would sync each segment.
+// memoryStore holds a log in memory. A store on disk would be slower, because it syncs each segment.
 type memoryStore struct{ objects sync.Map }
 
 func (m *memoryStore) String() string { return "memory" }
@@ -54,7 +54,7 @@ func (m *memoryStore) copyTo(ctx context.Context, to storage.Store) error {
 	return nil
 }
 
-// roundTrip is the distance of a remote store.
+// roundTrip is the simulated network delay to a remote store.
 const roundTrip = 30 * time.Millisecond
 
 // forwardSlowly connects the clients of l to a server, and delays each request, until l is closed.

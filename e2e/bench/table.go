@@ -15,7 +15,7 @@ import (
 // row compares the use of a resource by jobs of etcdha with the use by other jobs, which do the same work.
 type row struct {
 	job, beside  string  // as the table names them
-	atMost       float64 // the goal; 0 for what no copy can be better than
+	atMost       float64 // the goal; 0 for a row that only shows a limit
 	used         quantity
 	unit         string
 	ours, theirs []string // names of jobs, one after the other

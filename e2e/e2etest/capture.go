@@ -26,12 +26,12 @@ type Capture struct {
 	*Cluster
 	T         *testing.T
 	Store     string
-	SealFlags []string // flags of what writes to the store
-	OpenFlags []string // flags of what reads it
+	SealFlags []string // flags of the commands that write to the store
+	OpenFlags []string // flags of the commands that read it
 	Process   *Process
 }
 
-// NewCapture does not start the capture. Its store is a directory, and is encrypted.
+// NewCapture prepares a capture into an encrypted store in a directory. It does not start the capture.
 func NewCapture(t *testing.T, c *Cluster) *Capture {
 	t.Helper()
 	dir := t.TempDir()
@@ -91,7 +91,7 @@ func (c *Capture) PutStored(key, value string) int64 {
 	return revision
 }
 
-// UntilCaughtUp waits until now is what the cluster has: the same records, compaction and leases. It returns that snapshot.
+// UntilCaughtUp waits until "snapshot get now" has the cluster's records, compaction and leases. It returns that snapshot.
 func (c *Capture) UntilCaughtUp() (live *DBState) {
 	c.T.Helper()
 	wait.Until(c.T, "now is the same as a snapshot of the cluster", func(context.Context) error {
@@ -129,13 +129,13 @@ func (c *Capture) Live() *DBState {
 	return parseState(c.T, data)
 }
 
-// At returns what the store gives for a revision.
+// At returns the state at a revision, as read from the store.
 func (c *Capture) At(revision int64) *DBState {
 	c.T.Helper()
 	return c.Get("--rev", strconv.FormatInt(revision, 10))
 }
 
-// Get returns what snapshot get writes.
+// Get runs snapshot get, and returns the state in the file that it writes.
 func (c *Capture) Get(what ...string) *DBState {
 	c.T.Helper()
 	name := filepath.Join(c.T.TempDir(), "at.db")
@@ -154,7 +154,7 @@ func (c *Capture) ExpectFailure(code int, args []string, want ...string) {
 	ExpectAll(c.T, stderr, want...)
 }
 
-// Periods returns what snapshot list --history says.
+// Periods returns the periods that snapshot list --history prints.
 func (c *Capture) Periods() (periods []snapshot.Period) {
 	c.T.Helper()
 	Unmarshal(c.T, MustEtcdha(c.T, c.ReadArgs("snapshot", "list", "--history", "-w=json")...), &periods)

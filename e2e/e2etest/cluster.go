@@ -68,7 +68,7 @@ func StartClusterWithQuota(t *testing.T, version string, members int, quota int6
 	return c
 }
 
-// NewCluster starts a cluster below dir. The caller closes it, also if it comes with an error.
+// NewCluster starts a cluster below dir. The caller must close a non-nil cluster, even after an error.
 func NewCluster(ctx context.Context, dir, version string, members int, quota int64) (*Cluster, error) {
 	tc, err := throwaway.New(throwaway.Options{
 		Parent: dir, Members: members, Command: EtcdCommand(Tool("etcd" + version + "/etcd")),

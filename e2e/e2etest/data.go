@@ -68,7 +68,7 @@ func Compact(t *testing.T, client *clientv3.Client, revision int64) {
 	t.Helper()
 	wait.Etcd(t, func(ctx context.Context) (*clientv3.CompactResponse, error) {
 		response, err := client.Compact(ctx, revision, clientv3.WithCompactPhysical())
-		if errors.Is(err, rpctypes.ErrCompacted) { // by the attempt before
+		if errors.Is(err, rpctypes.ErrCompacted) { // an earlier attempt has succeeded
 			return response, nil
 		}
 		return response, err

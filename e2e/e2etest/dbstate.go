@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// DBState is what a db has.
+// DBState is the content of an etcd db file.
 type DBState struct {
 	*dbfile.Report
 	DB      *dbfile.File
@@ -34,7 +34,7 @@ func (s *DBState) Value(t *testing.T, key string) (value string) {
 	return value
 }
 
-// Differs compares the bytes of the records behind a revision, and returns the first difference or "".
+// Differs compares the bytes of the records after a revision, and returns the first difference or "".
 func (s *DBState) Differs(want *DBState, behind int64) string {
 	if s.CurrentRevision() != want.CurrentRevision() || behind == 0 && s.CompactRevision != want.CompactRevision {
 		return fmt.Sprintf("revisions %d to %d, want %d to %d", s.CompactRevision, s.CurrentRevision(), want.CompactRevision, want.CurrentRevision())

@@ -1,4 +1,4 @@
-// Package e2etest has what the tests of the built binary share: real etcd clusters, processes of etcdha, stores and
+// Package e2etest has the shared helpers of the end-to-end tests: real etcd clusters, processes of etcdha, stores and
 // test data. A function that takes a *testing.T fails the test if it cannot do its work, and stops what it has started
 // when the test ends.
 //

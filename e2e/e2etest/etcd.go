@@ -87,7 +87,7 @@ func PrintedFlags(t *testing.T, out, name string) []string {
 	return flags
 }
 
-// oneThread spares the cores: dozens of members share them, and each idle thread of Go looks for work.
+// oneThread saves CPU time. Dozens of members share the cores, and each idle Go thread spins in search of work.
 const oneThread = "GOMAXPROCS=1"
 
 // EtcdCommand returns the command line that runs an etcd binary as a member of a throwaway cluster.

@@ -95,7 +95,7 @@ func (p *Process) Says(all ...string) bool {
 	return false
 }
 
-// Saying returns the condition that a line of the log contains all of these texts.
+// Saying is like [Process.Says], but returns a condition for [wait.Until].
 func (p *Process) Saying(all ...string) func(context.Context) error {
 	return func(context.Context) error {
 		return wait.That(p.Says(all...), "no line in the log of %s has %q; it ends with\n%s", p.Name, all, p.LastLines())

@@ -48,7 +48,7 @@ func Download(t *testing.T, server *s3test.Server, bucket, prefix, dir string) {
 	for _, object := range server.Objects(t, bucket) {
 		name, err := filepath.Rel(prefix, *object.Key)
 		if err != nil || !filepath.IsLocal(name) {
-			continue // of another prefix
+			continue // the key has another prefix
 		}
 		out, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: object.Key})
 		if err != nil {

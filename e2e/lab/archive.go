@@ -29,7 +29,7 @@ var FrugalGo = []string{"GOMAXPROCS=1", "GOGC=300"}
 type image struct {
 	name       string
 	entrypoint []string
-	copies     map[string]string // of files of the machine
+	copies     map[string]string // the values are the files of the machine to copy
 	scripts    map[string]string
 	links      map[string]string
 }

@@ -22,7 +22,7 @@ type boot struct {
 	version   string
 }
 
-// kubeletSettings are the settings of the kernel that kubelet sets, or it exits. A node has plain files with these values.
+// kubeletSettings are kernel settings. kubelet exits if it cannot set them. A node has plain files with these values.
 var kubeletSettings = map[string]string{
 	"vm/overcommit_memory":      "1",
 	"vm/panic_on_oom":           "0",
@@ -137,7 +137,7 @@ func protectKernel() error {
 
 	mounts := []mount{
 		{source: "proc/sys", target: "proc/sys", readOnly: true},
-		{source: "/proc/sys/net", target: "proc/sys/net"}, // it shows the namespace of the process that looks
+		{source: "/proc/sys/net", target: "proc/sys/net"}, // it shows the network namespace of the reading process
 	}
 	if _, err := os.Stat("proc/sysrq-trigger"); err == nil {
 		mounts = append(mounts, mount{source: "proc/sysrq-trigger", target: "proc/sysrq-trigger", readOnly: true})

@@ -64,7 +64,7 @@ func removeCgroups(dir string) error {
 	return groups.remove()
 }
 
-// removeAbandoned removes what labs have left whose keeper was killed too. A later lab tries again what fails now.
+// removeAbandoned cleans up after labs whose keeper was killed. If that fails, the next lab tries again.
 func removeAbandoned() {
 	dirs, _ := filepath.Glob(filepath.Join(home, labPrefix+"*"))
 	for _, dir := range dirs {

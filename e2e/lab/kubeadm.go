@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// ignored is for a machine with cgroups of version 1, which kubeadm refuses, or without the configuration of its kernel.
+// ignored skips kubeadm's checks that fail on a machine with cgroups v1, or without a kernel configuration file.
 const ignored = " --ignore-preflight-errors=SystemVerification"
 
 // Patches is a directory of each node with patches for kubeadm. They make readiness probes rare, which otherwise take much of the CPU
@@ -45,7 +45,7 @@ func (k Kubeadm) InitCluster(ctx context.Context, n *Node) error {
 	return waitUntilReady(ctx, n, n)
 }
 
-// ClusterConfiguration returns that document for the kubeadm of a lab.
+// ClusterConfiguration returns kubeadm's ClusterConfiguration for a lab.
 func (k Kubeadm) ClusterConfiguration(l *Lab) (string, error) {
 	base := object{"kubernetesVersion": l.images.version} // or kubeadm would ask the Internet
 	if !k.NoEndpoint {

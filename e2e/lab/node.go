@@ -16,7 +16,7 @@ import (
 
 const containerdState = "/var/lib/containerd"
 
-// A Node is a host of the lab, with a Name and an Address. Its power must not be switched concurrently.
+// A Node is a host of the lab, with a Name and an Address. It must not be powered on or off concurrently.
 type Node struct {
 	host
 	lab     *Lab
@@ -60,7 +60,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p, _ := os.FindProcess(pid) // it never fails on Linux, and holds the process and not its number
+	p, _ := os.FindProcess(pid) // it never fails on Linux; the handle is safe from PID reuse
 	n.systemd.Store(&process{p, ended})
 
 	err = poll(ctx, func() error {
@@ -124,5 +124,5 @@ func (n *Node) Destroy() error {
 	return errors.Join(os.RemoveAll(layer), os.RemoveAll(n.Disk("/")))
 }
 
-// Disk returns where the machine has a path of the node that is below /var or /root, also while the node is off.
+// Disk maps a path below the node's /var or /root to its path on the machine. It also works while the node is off.
 func (n *Node) Disk(path string) string { return filepath.Join(n.lab.dir, "disk", n.Name, path) }

@@ -48,7 +48,7 @@ type system struct {
 	Pause     string
 	FrugalGo  string
 
-	// One key, made for this lab, is root's and the host's on every node. So root reaches all others, and a new host is known.
+	// Each lab has one SSH key, which is both root's key and the host key of every node. So root can log in to any node, even a new one.
 	PublicKey  string
 	privateKey []byte
 }

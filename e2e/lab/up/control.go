@@ -21,7 +21,7 @@ const usage = `    bin/lab shell cp1          bash as root on a node; more argum
     bin/lab worker w1 cp1      kubeadm join
     bin/lab down               end the lab and remove it, as Ctrl-C in its terminal does`
 
-// control sends a command of the script to the lab. If the answer is a command line, this process becomes that.
+// control sends a command of the script to the lab. If the answer is a command line, control executes it in place of this process.
 func control(socket string, args []string) error {
 	client, err := rpc.Dial("unix", socket)
 	if err != nil {
