@@ -72,7 +72,7 @@ clusters:
 
 // An answer that is not about the bucket is no empty store: MinIO behind a wildcard name that it does not know lists
 // the buckets instead, and a proxy sends clients elsewhere.
-func TestAnotherAnswerIsNoEmptyStore(t *testing.T) {
+func TestUnexpectedListingIsNotAnEmptyStore(t *testing.T) {
 	t.Parallel()
 	empty := `<ListBucketResult><Name>backups</Name><KeyCount>0</KeyCount><IsTruncated>false</IsTruncated></ListBucketResult>`
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, empty) }))

@@ -24,10 +24,10 @@ import (
 // marker is the value of a Secret.
 const marker = "correct-horse-battery-staple"
 
-// TestPlainBytesStay_long searches for a Secret in everything that killed and failed saves have written: stores,
+// TestFailedSavesLeaveNoPlaintext_long searches for a Secret in everything that killed and failed saves have written: stores,
 // unfinished uploads, the spool and the temporary directory. The backups are not compressed, so only the
 // encryption hides it.
-func TestPlainBytesStay_long(t *testing.T) {
+func TestFailedSavesLeaveNoPlaintext_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 1)
 	c.FillPlain(t, 4500)

@@ -142,7 +142,7 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 }
 
 // Revisions that were compacted before they were captured are a hole, after which there is a backup at once.
-func TestAGapIsAHole(t *testing.T) {
+func TestCompactionBeforeCaptureLeavesAHole(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))

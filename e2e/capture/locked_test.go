@@ -218,7 +218,7 @@ func TestAPruneKeepsLockedChanges_long(t *testing.T) {
 }
 
 // Without --cluster, the only visible cluster of a store must not take the place of a hidden one.
-func TestAHiddenClusterIsStillMeant_long(t *testing.T) {
+func TestVisibleClusterDoesNotReplaceAHiddenOne_long(t *testing.T) {
 	t.Parallel()
 	s := newLockedStore(t)
 	s.Put("/a", "ours")

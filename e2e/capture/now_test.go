@@ -208,7 +208,7 @@ clusters:
 `
 
 // The jobs replay the log, and the page shows the follower. All of them notice changes for a recipient that they do not have.
-func TestSomebodyWatchesTheLog_long(t *testing.T) {
+func TestJobsAndFollowerNoticeUnreadableChanges_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Start("--interval=100ms")

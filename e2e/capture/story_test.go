@@ -23,11 +23,11 @@ import (
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
-var stories = flag.Int("stories", 1, "number of seeds of TestNothingPromisesMoreThanNowHas_long")
+var stories = flag.Int("stories", 1, "number of seeds of TestReportedRecoveryPointIsRestorable_long")
 
 // Two daemons capture a cluster into a store that fails at random, and a second site follows. After each mishap the cluster is
 // destroyed, and restore now has to give all that was promised just before.
-func TestNothingPromisesMoreThanNowHas_long(t *testing.T) {
+func TestReportedRecoveryPointIsRestorable_long(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(*stories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -81,7 +81,7 @@ func TestARunOnADeadNodeDelaysTheNextOnlyByItsLease(t *testing.T) {
 }
 
 // etcd grants no lock during an alarm.
-func TestNoOverlapCostsNoBackupDuringAnAlarm(t *testing.T) {
+func TestCronJobSavesWithoutALockDuringAnAlarm(t *testing.T) {
 	t.Parallel()
 	p := pods{t, e2etest.StartCluster(t, "37", 1), t.TempDir()}
 	p.cluster.RaiseNoSpace(t)

@@ -101,7 +101,7 @@ func hasPlannedWorkAfter(t *testing.T, endpoint string, ahead time.Duration) boo
 }
 
 // Each kind of work stops being planned while its lock still exists.
-func TestEachExcuseHasAnEnd(t *testing.T) {
+func TestPlannedWorkHasATimeLimit(t *testing.T) {
 	t.Parallel()
 	_, endpoints := e2etest.StartWithoutTLS(t, 1)
 	client := membership.Connect(membership.EtcdConfig{Endpoints: endpoints}, time.Now)

@@ -147,7 +147,7 @@ func TestSearch(t *testing.T) {
 }
 
 // Everything can be reached with the keyboard.
-func TestByKeys(t *testing.T) {
+func TestKeyboardNavigation(t *testing.T) {
 	t.Parallel()
 	url, _ := serve(t, watch(statustest.In("rehearsal failed", "production")), config.Server{})
 	b := open(t)
@@ -211,7 +211,7 @@ func TestWithoutScripts(t *testing.T) {
 }
 
 // Markup in names is shown as text, and the content security policy allows no scripts in the page.
-func TestMarkupDoesNothing(t *testing.T) {
+func TestMarkupIsShownAsText(t *testing.T) {
 	t.Parallel()
 	const hostile = `"'><script>document.title = "owned"</script><img src=x onerror="document.title = 'owned'"><svg onload="document.title = 'owned'">`
 	c := statustest.In("one store down", hostile)
