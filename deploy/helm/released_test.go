@@ -23,6 +23,7 @@ func TestReleasedChartValues(t *testing.T) {
 	if err := yaml.Unmarshal(data, &values); err != nil {
 		t.Fatal(err)
 	}
+
 	files, err := filepath.Glob("etcdha/templates/*")
 	if err != nil {
 		t.Fatal(err)
@@ -35,6 +36,7 @@ func TestReleasedChartValues(t *testing.T) {
 		}
 		templates.Write(text)
 	}
+
 	var offered []string
 	var list func(path string, values map[string]any)
 	list = func(path string, values map[string]any) {
@@ -54,5 +56,6 @@ func TestReleasedChartValues(t *testing.T) {
 		}
 	}
 	list("", values)
+
 	released.Check(t, "testdata/released-values.txt", offered)
 }

@@ -44,6 +44,7 @@ func TestCopiesRaiseNoAlertOfEtcd_long(t *testing.T) {
 	if err := os.WriteFile(rules, []byte(etcdAlerts), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	var situations []situation
 	for minutes, fires := range map[int]bool{1: true, 4: true, 5: true, 10: false, 15: false, 60: false} {
 		one := situation{Name: fmt.Sprintf("every %d minutes", minutes), Interval: "30s", Input: []series{{
@@ -57,6 +58,7 @@ func TestCopiesRaiseNoAlertOfEtcd_long(t *testing.T) {
 		one.Checks = []check{{`count(max_over_time(ALERTS{alertstate="firing"}[3h])) > bool 0`, "3h", want}}
 		situations = append(situations, one)
 	}
+
 	data, err := yaml.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": "30s", "tests": situations})
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +67,7 @@ func TestCopiesRaiseNoAlertOfEtcd_long(t *testing.T) {
 	if err := os.WriteFile(tests, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	e2etest.MustRun(t, e2etest.Tool("promtool"), "test", "rules", tests)
 }
 

@@ -102,12 +102,14 @@ clusters:
   zones: {m1: "no"}
   jobs: {verify: {schedule: off}}
 `
+
 	dir := t.TempDir()
 	file, values := filepath.Join(dir, "etcdha.yaml"), filepath.Join(dir, "values.yaml")
 	e2etest.WriteFile(t, file, text)
 	e2etest.WriteFile(t, values, "config:"+strings.ReplaceAll(text, "\n", "\n  ")+"\n")
 	printed := objectsIn(t, e2etest.MustEtcdha(t, "cronjob", "manifest", "--config="+file, "--image=registry.example/etcdha:1.2.3", "--namespace=backups"))
 	delete(printed, configMap)
+
 	for how, arg := range map[string]string{"file": "--set-file=config=" + file, "map": "--values=" + values} {
 		got := objectsIn(t, template(t, arg, "--set=kind=CronJob"))
 		given := got[configMap].(map[string]any)["data"].(map[string]any)["config.yaml"].(string)

@@ -61,6 +61,7 @@ func TestReleasePlatforms(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(ofTree(t, ".goreleaser.yaml")), &r); err != nil {
 		t.Fatal(err)
 	}
+
 	platforms := strings.Fields(regexp.MustCompile(`(?m)^PLATFORMS := (.*)$`).FindStringSubmatch(ofTree(t, "Makefile"))[1])
 	var built []string
 	for _, target := range r.Builds[0].Targets {
@@ -69,6 +70,7 @@ func TestReleasePlatforms(t *testing.T) {
 	if !slices.Equal(built, platforms) {
 		t.Errorf("built for %v, and checked for %v", built, platforms)
 	}
+
 	if len(r.SBOMs) != 1 || r.SBOMs[0].Artifacts != "archive" {
 		t.Errorf("bills of materials: %+v", r.SBOMs)
 	}
@@ -86,6 +88,7 @@ func TestImagesAreFromScratch(t *testing.T) {
 	if d := r.Dockers[0]; !slices.Equal(d.Platforms, []string{"linux/amd64", "linux/arm64"}) || !slices.Equal(d.Flags, []string{"--target=released"}) {
 		t.Errorf("images: %+v", d)
 	}
+
 	stages := make(map[string]string) // base of each stage, by name
 	last := ""
 	for _, line := range strings.Split(ofTree(t, r.Dockers[0].Dockerfile), "\n") {
@@ -100,6 +103,7 @@ func TestImagesAreFromScratch(t *testing.T) {
 			t.Errorf("the user is %s", words[1])
 		}
 	}
+
 	if last != "image" || stages["released"] != "image" || stages["image"] != "scratch" {
 		t.Errorf("stages: %v, the last one from %s", stages, last)
 	}
