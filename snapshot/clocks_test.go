@@ -29,7 +29,7 @@ type timed struct {
 
 func (s *timed) Now(context.Context) (time.Time, error) { return s.now, s.err }
 
-func TestAPrunerWhoseClockRunsAheadSweepsNothingYoung(t *testing.T) {
+func TestFastClockDoesNotSweepRecentUploads(t *testing.T) {
 	store := &timed{memory: january(), now: today}
 	store.upload(life, "20260130T000000Z-r8-0001", "db.zst", today.Add(-time.Hour)) // a running save
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
@@ -40,7 +40,7 @@ func TestAPrunerWhoseClockRunsAheadSweepsNothingYoung(t *testing.T) {
 }
 
 // A store that is full or read-only cannot tell its time, and can still be pruned.
-func TestAPruneNeedsNoRoom(t *testing.T) {
+func TestPruneWorksOnAFullOrReadOnlyStore(t *testing.T) {
 	for _, reason := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, fs.ErrPermission} {
 		store := &timed{memory: january(), err: fmt.Errorf("%w: %w", storage.ErrUnavailable, reason)}
 		store.upload(life, "20260130T000000Z-r8-0001", "db.zst", today.AddDate(0, 0, -2))
@@ -85,7 +85,7 @@ func TestLaterReportIsTheNewest(t *testing.T) {
 	expect.Equal(t, "time of the latest report", r.Time, start)
 }
 
-func TestLatestIsNotWhatIsDatedInTheFuture(t *testing.T) {
+func TestLatestSkipsBackupsDatedInTheFuture(t *testing.T) {
 	store := newMemory()
 	store.commit(manifestAt("20260101T000000Z"), manifestAt("20360101T000000Z"))
 	c := &snapshot.Catalog{Store: store, Cluster: "prod", Now: func() time.Time { return today }}

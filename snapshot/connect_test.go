@@ -42,7 +42,7 @@ func deadURL(t testing.TB) string {
 	return "http://" + l.Addr().String()
 }
 
-func TestConnectLearnsWhoIsThere(t *testing.T) {
+func TestConnectIdentifiesTheMembers(t *testing.T) {
 	c := connect(t, three(t)...)
 	if c.ID != clusterID {
 		t.Errorf("cluster %x", c.ID)
@@ -239,7 +239,7 @@ func TestAMemberThatMayLackWritesIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnEmergencyIsAboutOneSurvivor(t *testing.T) {
+func TestEmergencyRefusesSeveralLiveEndpoints(t *testing.T) {
 	members := three(t)
 	_, err := connect(t, members...).Choose(t.Context(), true)
 	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), "exactly one endpoint") {

@@ -77,7 +77,7 @@ func TestACopyIsTheSameByteForByte(t *testing.T) {
 	}
 }
 
-func TestACopyTellsItsProgress(t *testing.T) {
+func TestCopyReportsProgress(t *testing.T) {
 	c := newCopying(t)
 	var done int64
 	source := c.catalog(c.from)

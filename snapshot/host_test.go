@@ -67,7 +67,7 @@ func (h *hostMember) write(i int) {
 
 // A copy that cannot be proven is discarded, and the member streams its db instead. With --from host, the
 // save fails.
-func TestADoubtfulCopyIsGivenUp(t *testing.T) {
+func TestUnprovenCopyFallsBackToTheStream(t *testing.T) {
 	tests := []struct {
 		name   string
 		spoil  func(*hostMember)

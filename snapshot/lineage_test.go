@@ -68,7 +68,7 @@ func TestLiveClusterSelectsLineage(t *testing.T) {
 }
 
 // Backups of earlier versions have no origin. Those of two clusters are kept apart by their ids.
-func TestNamesakesWithoutOrigin(t *testing.T) {
+func TestClustersWithoutOriginAreDistinguishedByID(t *testing.T) {
 	store, other := newMemory(), inLineage("c2-bbbbbbbb", "20260102T000000Z", 2, 200)
 	other.Cluster.ID = "c2"
 	store.commit(inLineage("c1-aaaaaaaa", "20260101T000000Z", 7, 4000), other)

@@ -138,7 +138,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 	})
 }
 
-func TestAMemberThatHoldsSomethingElse(t *testing.T) {
+func TestLiveCheckFindsAHashMismatch(t *testing.T) {
 	e := newKubernetes(t)
 	v := verified(t, dbtest.Replace(t, e.Snapshot(), "one, changed", "one, damaged"))
 	want := fmt.Sprintf("%08x on m1", must.Get(e.hashKV(8)).Hash)
@@ -147,7 +147,7 @@ func TestAMemberThatHoldsSomethingElse(t *testing.T) {
 	expect.Contains(t, got.Detail, want, "HashKV at revision 8 is ")
 }
 
-func TestAMemberThatCannotSay(t *testing.T) {
+func TestLiveCheckWithoutAComparableHash(t *testing.T) {
 	v := verified(t, newKubernetes(t).Snapshot())
 	behind := newEtcd(t)
 	behind.Put("a", "1")

@@ -83,7 +83,7 @@ func TestSameLineageReadsOneManifest(t *testing.T) {
 }
 
 // A report that follows one of a clock that was ahead still has its own time.
-func TestWhenABackupWasExamined(t *testing.T) {
+func TestReportKeepsItsTimeAfterAFutureReport(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod", Now: func() time.Time { return start }}
 	examined := func() time.Time {

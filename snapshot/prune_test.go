@@ -73,7 +73,7 @@ func carryOut(t testing.TB, p *snapshot.PrunePlan) {
 }
 
 // MayAct is called right before each removal. After an error, nothing more is removed.
-func TestPruneEndsWithItsTerm(t *testing.T) {
+func TestPruneStopsWhenMayActFails(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)

@@ -110,7 +110,7 @@ func TestListReadsSeveralManifestsAtOnce(t *testing.T) {
 }
 
 // A save that cannot read the newest manifest continues the lineage that the older ones show, or fails.
-func TestAStoreThatFailsBeginsNoLineage(t *testing.T) {
+func TestStoreFailureDoesNotStartANewLineage(t *testing.T) {
 	for backups, passes := range map[int]bool{1: false, 3: true} {
 		store := hourly(backups)
 		s := newSaving(t, newSource(t, newKubernetes(t)), "store")
@@ -138,7 +138,7 @@ func (d dirsMetered) ListDir(ctx context.Context, dir string) iter.Seq2[string, 
 	return storage.ListDir(ctx, d.Store, dir)
 }
 
-func TestTheSearchForOtherNamesEntersNoLineage(t *testing.T) {
+func TestLineagesElsewhereListsNoObjects(t *testing.T) {
 	const others = 50
 	store := hourly(3)
 	for i := range others {

@@ -73,7 +73,7 @@ func TestWaysToNameABackup(t *testing.T) {
 	}
 }
 
-func TestNamesThatDecideNothing(t *testing.T) {
+func TestAmbiguousAndUnknownReferencesAreRefused(t *testing.T) {
 	tests := []struct{ ref, text, hint string }{
 		{"20260103", `"20260103" is ambiguous: it matches 2 backups: 20260103T000000Z-r8-beef, 20260103T000000Z-r8-cafe`,
 			"more characters of the id"},
@@ -148,7 +148,7 @@ func TestOnlyUnreadableBackups(t *testing.T) {
 	}
 }
 
-func TestLatestOfWhatIsNotThere(t *testing.T) {
+func TestLatestWithoutAMatchingBackup(t *testing.T) {
 	store := newMemory()
 	emergency := manifestAt("20260105T000000Z")
 	emergency.Kind = snapshot.KindEmergency

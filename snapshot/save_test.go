@@ -253,7 +253,7 @@ func TestNoClobberWritesANewFile(t *testing.T) {
 }
 
 // A file that is created during the stream is not replaced either.
-func TestNoClobberKeepsAFileThatComesLate(t *testing.T) {
+func TestNoClobberKeepsAFileCreatedDuringTheSave(t *testing.T) {
 	e := newKubernetes(t)
 	member := newSource(t, e)
 	s := newSaving(t, member, "file")

@@ -59,7 +59,7 @@ func TestSpoolFileHasNoName(t *testing.T) {
 }
 
 // Readers see all written bytes in order, no matter when they start.
-func TestFollowersSeeEverything(t *testing.T) {
+func TestSpoolReadersSeeAllBytesInOrder(t *testing.T) {
 	s, _ := newSpool(t)
 	random := rand.New(rand.NewPCG(1, 20))
 	var want []byte

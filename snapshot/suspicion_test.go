@@ -153,7 +153,7 @@ func TestLatestAfterALoss(t *testing.T) {
 }
 
 // When members with the data are back, their backups continue the lineage from before.
-func TestTheDataComeBack(t *testing.T) {
+func TestLineageContinuesWhenLostMembersReturn(t *testing.T) {
 	c := lost()
 	good := must.Get(c.Resolve(t.Context(), idOf("20260102"), nil))
 	for want, live := range map[bool]uint64{true: 5100, false: 450} {
@@ -164,7 +164,7 @@ func TestTheDataComeBack(t *testing.T) {
 }
 
 // A cluster that nobody has accepted stays suspicious, also after it has more revisions than the one before.
-func TestALostClusterIsOutgrown(t *testing.T) {
+func TestHigherRevisionDoesNotClearSuspicion(t *testing.T) {
 	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
 	store := newMemory()
 	good, empty := inLineage(life, "20261101T000000Z", 1, 400), inLineage("c1-bbbbbbbb", "20261102T000000Z", 1, 300)

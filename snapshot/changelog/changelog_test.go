@@ -163,7 +163,7 @@ func TestFormat1(t *testing.T) {
 	w.hasAll()
 }
 
-func TestOnlyOneOfTwoWritersGoesOn(t *testing.T) {
+func TestOnlyOneOfTwoWritersSucceeds(t *testing.T) {
 	w := newWritten(t)
 	w.add(2)
 	rival := *w

@@ -177,7 +177,7 @@ func TestVerifyReadsEveryBody(t *testing.T) {
 	}
 }
 
-func TestTheOldEndIsRemoved(t *testing.T) {
+func TestOldestSegmentsAreRemoved(t *testing.T) {
 	w := newWritten(t)
 	w.add(4)
 	for _, step := range []struct {

@@ -82,7 +82,7 @@ func TestContentOfBareStore(t *testing.T) {
 	}
 }
 
-func TestContentTellsAuth(t *testing.T) {
+func TestContentReportsAuth(t *testing.T) {
 	m := newMember(t)
 	auth := schema.NewAuthBackend(nop, m.Backend)
 	auth.CreateAuthBuckets()

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-func TestOpenRefusesWhatIsNoDb(t *testing.T) {
+func TestOpenRefusesOtherFileTypes(t *testing.T) {
 	long := func(begin string) []byte {
 		return []byte(begin + strings.Repeat("This is a text, not a database.\n", 500))
 	}

@@ -130,7 +130,7 @@ func TestLongFreelist(t *testing.T) {
 }
 
 // Every file that makes bbolt fail or panic gives an error here.
-func TestDamageThatBoltSeesIsSeen(t *testing.T) {
+func TestDamageFoundByBoltIsReported(t *testing.T) {
 	rounds.FullOnly(t)
 	checker := newBoltChecker(t)
 	var seen, bySelf [len(damageKinds)]int

@@ -112,7 +112,7 @@ func unpack(file []byte, ids *seal.Identities) ([]byte, error) {
 }
 
 // The files of other tools are unpacked to their snapshots.
-func TestWhatOtherToolsStore(t *testing.T) {
+func TestUnpackReadsFormatsOfOtherTools(t *testing.T) {
 	db, k := newDB(t), newKeys(t)
 	notes := named{"backup/notes.txt", []byte("taken before the upgrade")}
 	for name, file := range map[string][]byte{

@@ -167,7 +167,7 @@ func TestDeletedNamespace(t *testing.T) {
 
 // A claim is applied before the StatefulSet that would make an empty one, whatever was changed last. An object of a namespace
 // that is gone is missed.
-func TestNothingStartsEmpty(t *testing.T) {
+func TestClaimsAreExtractedBeforeStatefulSets(t *testing.T) {
 	s := newStore(t)
 	s.put("namespaces/shop", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
 	s.put("statefulsets/shop/db", &appsv1.StatefulSet{ObjectMeta: meta("db")})

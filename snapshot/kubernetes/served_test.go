@@ -134,7 +134,7 @@ func TestOnlyMissingObjectsAreConverted(t *testing.T) {
 }
 
 // An object that was written again after an upgrade is stored in another version. Nobody has changed it.
-func TestAnotherVersionIsNoDifference(t *testing.T) {
+func TestDiffIgnoresAChangeOfAPIVersion(t *testing.T) {
 	before, after := newStore(t), newStore(t)
 	before.put("ingress/shop/web", &networkingv1beta1.Ingress{ObjectMeta: meta("web"), Spec: networkingv1beta1.IngressSpec{
 		Backend: &networkingv1beta1.IngressBackend{ServiceName: "web", ServicePort: intstr.FromInt32(80)},

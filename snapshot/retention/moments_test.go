@@ -60,7 +60,7 @@ func TestBackupsForMoments(t *testing.T) {
 
 // Whatever the holes, a promised moment that could be restored before a prune can be restored after it, and a second
 // prune removes nothing.
-func TestNoPromisedMomentIsLost(t *testing.T) {
+func TestPruneKeepsRecoveryPointsRestorable(t *testing.T) {
 	const hours = 40
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 32))

@@ -46,7 +46,7 @@ func openReal(c *throwaway.Cluster) *controlplane.Etcd {
 }
 
 // The host of an apiserver sees the members, their marks and health, and the lock.
-func TestEtcdOfApiserver(t *testing.T) {
+func TestApiserverHostSeesMembersAndLock(t *testing.T) {
 	real, cluster := realEtcd(t, 3)
 	seen, err := cluster.Observe(t.Context())
 	if err != nil {

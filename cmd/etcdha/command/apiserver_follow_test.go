@@ -115,7 +115,7 @@ func TestHintForEnvironmentFile(t *testing.T) {
 }
 
 // The printed agent uses the files and addresses of this host's apiserver.
-func TestInstallFitsTheHost(t *testing.T) {
+func TestInstallUsesTheLocalApiserverSettings(t *testing.T) {
 	controlPlane(t)
 	pod, _, err := agentCommand(t.Context(), "install", "--render", "static-pod", "--image", "registry.example.com/etcdha:v1", "--settle", "1m", "--timeout", "10m", "--copies", "copies")
 	copies, absErr := filepath.Abs("copies")

@@ -96,7 +96,7 @@ func TestEmptyFlagIsNotTheDefault(t *testing.T) {
 }
 
 // Commands in hints and "next" lines repeat the connection flags without passwords.
-func TestConnectionToType(t *testing.T) {
+func TestPrintedConnectionFlagsOmitPasswords(t *testing.T) {
 	line := "-d etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify --user root:hunter2 --password hunter3 --command-timeout 9s"
 	want := " --discovery-srv etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify=true --user root --command-timeout 9s"
 	for _, args := range []string{line, want} {

@@ -17,7 +17,7 @@ import (
 
 // systemd and kubelet give the daemon the same time to end, and at least as much as it needs. A daemon that
 // is killed before keeps its locks until the leases expire, and loses records.
-func TestTimeToEnd(t *testing.T) {
+func TestGracePeriodCoversDaemonShutdown(t *testing.T) {
 	const (
 		record = 10 * time.Second // to write one, recordTimeout in package cronjobs
 		spare  = election.DefaultLeaseDuration - election.DefaultRenewDeadline

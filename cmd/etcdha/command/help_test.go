@@ -111,7 +111,7 @@ func checkWidth(t *testing.T, page string, c *cli.Command) {
 }
 
 // Each page begins with lines that can be typed.
-func TestLinesInTheHelp(t *testing.T) {
+func TestHelpExamplesAreValidCommands(t *testing.T) {
 	rounds.FullOnly(t)
 	check := func(page string, c *cli.Command) {
 		lines := strings.Split(strings.ReplaceAll(c.UsageText, "\\\n", ""), "\n")

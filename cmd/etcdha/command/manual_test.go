@@ -16,7 +16,7 @@ import (
 
 // This file checks the commands, flags and variables that the manual mentions. Other tests run its examples.
 //
-// A sentence often has only a part of a command, such as a flag without its value. So unlike TestPrintedLines, these tests check only
+// A sentence often has only a part of a command, such as a flag without its value. So unlike TestPrintedCommandsCanBePasted, these tests check only
 // the names.
 
 // flagsOfOthers has the flags of etcd, Kubernetes and other programs that the manual mentions without their command.

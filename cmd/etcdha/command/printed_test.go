@@ -17,7 +17,7 @@ import (
 )
 
 // A printed line that begins with a command is copied into a shell as a whole, and so is what follows "next".
-func TestPrintedLines(t *testing.T) {
+func TestPrintedCommandsCanBePasted(t *testing.T) {
 	rounds.FullOnly(t)
 	files, err := filepath.Glob("testdata/*/*.txt")
 	if err != nil || len(files) == 0 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestWrappedLinesHang(t *testing.T) {
+func TestWrappedLinesHaveAHangingIndent(t *testing.T) {
 	for _, want := range [][]string{
 		{"The cluster has changed, and so has the plan of it", "for the members."},
 		{"hint: start the member on the host that has lost", "      its disk"},

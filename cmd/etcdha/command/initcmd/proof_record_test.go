@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-func TestOnlyDoubtAboutKeysIsARisk(t *testing.T) {
+func TestOnlyMissingKeysAndUnreadFilesAreARisk(t *testing.T) {
 	warning := snapshot.Check{Name: "alerts", Verdict: snapshot.NotComparable}
 
 	equal(t, "a warning", hasRisk(snapshot.Checks{warning}), false)

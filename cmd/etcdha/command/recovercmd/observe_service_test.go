@@ -6,7 +6,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-func TestANamesakeGivesNoInstallation(t *testing.T) {
+func TestInstallationOfAnotherClusterWithTheSameNameIsIgnored(t *testing.T) {
 	of := func(lineage string, o snapshot.Origin) *snapshot.Backup {
 		m := &snapshot.Manifest{Kind: snapshot.KindOrdinary, Cluster: snapshot.ClusterRef{Lineage: lineage}, Origin: &o}
 		return &snapshot.Backup{Manifest: m}

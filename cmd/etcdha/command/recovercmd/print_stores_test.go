@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-func TestTheLineForAPassedOverBackupHasTheTypedStore(t *testing.T) {
+func TestCommandForASkippedBackupRepeatsTheStoreFlag(t *testing.T) {
 	var screen strings.Builder
 	c := &cmdline.Call{Commands: map[string]cmdline.Takes{"snapshot get": {Store: true}, "recover": {Store: true}}}
 	c.Stdout, c.Flags, c.Typed = &screen, []string{"store"}, map[string][]string{"store": {"/backups"}}

@@ -67,7 +67,7 @@ func shownPlan(t *testing.T, dryRun bool) string {
 
 const restoreStep = "On cp1: restore the data from backup 20270102T142816Z-r3942-9e3a and its changes"
 
-func TestTheQuestionFitsAScreen(t *testing.T) {
+func TestConfirmationPromptFitsAScreen(t *testing.T) {
 	shown := shownPlan(t, false)
 	expect.Contains(t, shown, "cp3   no data", "The store has backup 20270102T142816Z", restoreStep+"\nOn ", "may be lost",
 		"Passed over: backup 20270102T141521Z-r822-70c0 from other addresses, and 2 more; see --dry-run\n")

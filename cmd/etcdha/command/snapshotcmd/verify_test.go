@@ -14,7 +14,7 @@ import (
 )
 
 // One member was cut off before the backup. Its older raft log does not make the cluster another one, whichever endpoint is first.
-func TestABackupIsNewerThanAMember(t *testing.T) {
+func TestLaggingMemberDoesNotChangeTheLineage(t *testing.T) {
 	store, err := file.Open(t.Context(), &url.URL{Path: "../../../../e2e/testdata/released/store"}, false)
 	if err != nil {
 		t.Fatal(err)
