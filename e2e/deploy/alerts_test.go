@@ -43,10 +43,15 @@ type ruleTest struct {
 
 func alertRules(t *testing.T) []alertRule {
 	t.Helper()
+	return rulesIn(t, rulesFile)
+}
+
+func rulesIn(t *testing.T, name string) []alertRule {
+	t.Helper()
 	var file struct {
 		Groups []struct{ Rules []alertRule }
 	}
-	decode(t, rulesFile, &file)
+	decode(t, name, &file)
 	var rules []alertRule
 	for _, g := range file.Groups {
 		rules = append(rules, g.Rules...)

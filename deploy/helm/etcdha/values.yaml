@@ -103,7 +103,8 @@ serviceMonitor: false
 # More labels for the ServiceMonitor and the PrometheusRule. Some operators select by label: kube-prometheus-stack needs release: NAME.
 serviceMonitorLabels: {}
 
-# Adds a PrometheusRule with the alerts of docs/metrics.md.
+# Adds a PrometheusRule with the alerts of docs/metrics.md. For CronJobs, it adds one for each cluster's backups instead, with the alerts
+# of docs/kubernetes.md. Those need kube-state-metrics.
 prometheusRule: false
 
 # Adds a ConfigMap with a Grafana dashboard. It has the label grafana_dashboard, by which the sidecar of Grafana's chart finds it.

@@ -41,6 +41,7 @@ var gateLong = []string{
 	"TestACopyWithItsOwnNameIsNoSuccessor_long",
 	"TestMembership_long",
 	"TestChartRendersWhatTheCommandsPrint_long",
+	"TestCronJobAlerts_long",
 }
 
 // gateNodes has the stories of the gate on real nodes.

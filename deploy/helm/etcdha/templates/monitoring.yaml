@@ -1,8 +1,32 @@
 {{- $name := include "etcdha.name" . -}}
-{{- if and (or .Values.prometheusRule .Values.dashboard) (eq .Values.kind "CronJob") -}}
-{{- fail "prometheusRule and dashboard need the metrics of a daemon, and CronJobs have none; use webhooks and pingUrl in the configuration" -}}
+{{- $isCronJob := eq .Values.kind "CronJob" -}}
+{{- if and .Values.dashboard $isCronJob -}}
+{{- fail "dashboard needs the metrics of a daemon, and CronJobs have none; set dashboard: false" -}}
 {{- end -}}
-{{- if .Values.prometheusRule }}
+{{- if and .Values.prometheusRule $isCronJob }}
+{{- $any := false -}}
+{{- range $cluster := (include "etcdha.effective" . | fromJson).clusters -}}
+{{- range $job := (include "etcdha.schedules" $cluster | fromJson).jobs -}}
+{{- if eq $job.name "snapshot" -}}
+{{- $any = true -}}
+{{- $cronJob := include "etcdha.cronJobName" (list $name $cluster.name $job.name) }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  {{- include "etcdha.metadata" (list $ $cronJob $job.name (dict "labels" $.Values.serviceMonitorLabels)) | nindent 2 }}
+spec:
+  groups:
+    - name: {{ $cronJob }}
+      rules:
+        {{- include "etcdha.cronJobRules" (list $ $cluster $job) | nindent 8 }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- if not $any -}}
+{{- fail "prometheusRule watches the CronJobs of backups, but no cluster has the job snapshot; set prometheusRule: false" -}}
+{{- end -}}
+{{- else if .Values.prometheusRule }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
