@@ -9,11 +9,11 @@ import (
 func (s *sources) chaos() []Step {
 	const hour, raceHour = goTest + "-timeout 60m", goTestRace + "-timeout 60m"
 	return []Step{
-		s.random("saves", hour, "./e2e/backup -run ^Test(Killed|PlainBytesStay) -kills=100"),
+		s.random("saves", hour, "./e2e/backup -run ^Test(Killed|FailedSavesLeaveNoPlaintext) -kills=100"),
 		s.random("restores", hour, "./e2e/restore -run ^(TestKilled|TestRehearsalOfEverythingHard_long$) -large-mib=2200"),
 		s.random("salvage", hour, "./e2e/restore -run ^TestSalvage_long$ -salvage-rounds=50 -salvage-seed=SEED"),
 		s.random("verdicts", hour, "./e2e/salvage -run ^TestVerdicts_long$ -artifacts -cases=10000 -compare -seed=SEED"),
-		s.random("capture", hour, "./e2e/capture -run ^Test(CaptureOfRandomChanges|NothingPromisesMoreThanNowHas)_long$ "+
+		s.random("capture", hour, "./e2e/capture -run ^Test(CaptureOfRandomChanges|ReportedRecoveryPointIsRestorable)_long$ "+
 			"-stories=10 -capture-rounds=30 -capture-seed=SEED"),
 		s.random("status", hour, "./e2e/capture -run ^TestVerdictAgrees -verdict-mishaps=5 -first-verdict=SEED"),
 		s.random("crontab", hour, "./e2e/crontab -run ^TestThreeYears -crontab-seed=SEED"),
