@@ -11,6 +11,7 @@ import (
 
 	configuration "github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const chart = "../../deploy/helm/etcdha"
@@ -122,9 +123,10 @@ clusters:
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", how, err, given)
 		}
-		if c := f.Clusters[1]; len(f.Clusters[0].Jobs) != 2 || len(c.Jobs) != 1 || c.Zones["m1"] != "no" {
-			t.Errorf("%s: etcdha reads %+v from\n%s", how, c, given)
-		}
+		t.Logf("%s: etcdha has read\n%s", how, given)
+		expect.Equal(t, how+": jobs of production", len(f.Clusters[0].Jobs), 2)
+		expect.Equal(t, how+": jobs of staging", len(f.Clusters[1].Jobs), 1)
+		expect.Equal(t, how+": zone of m1", f.Clusters[1].Zones["m1"], "no")
 	}
 }
 

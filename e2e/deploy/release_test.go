@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -38,8 +39,11 @@ func TestServiceIsHardened(t *testing.T) {
 		{"security", "--offline=true", "--threshold=20", unit}, // exposure in tenths; 100 is the worst
 	} {
 		out, err := exec.CommandContext(t.Context(), "systemd-analyze", args...).CombinedOutput()
-		if err != nil || args[0] == "verify" && strings.Contains(string(out), "etcdha.service") {
+		if err != nil {
 			t.Errorf("systemd-analyze %s: %v\n%s", args[0], err, out)
+		}
+		if args[0] == "verify" {
+			expect.Omits(t, string(out), "etcdha.service")
 		}
 	}
 }
@@ -104,9 +108,9 @@ func TestImagesAreFromScratch(t *testing.T) {
 		}
 	}
 
-	if last != "image" || stages["released"] != "image" || stages["image"] != "scratch" {
-		t.Errorf("stages: %v, the last one from %s", stages, last)
-	}
+	expect.Equal(t, "base of the last stage", last, "image")
+	expect.Equal(t, "base of the stage released", stages["released"], "image")
+	expect.Equal(t, "base of the stage image", stages["image"], "scratch")
 	if !strings.Contains(ofTree(t, r.Dockers[0].Dockerfile), "\nUSER 65532:65532\nENTRYPOINT [\"/etcdha\"]\n") {
 		t.Error("the image does not run etcdha as an unprivileged user")
 	}
