@@ -16,6 +16,7 @@ import (
 func defragmentationWhileClientsWrite(t *testing.T) {
 	s := newSite(t, "37", 3, 3)
 	w := s.write()
+
 	var before map[string]int64
 	var leader, out string
 	wait.Until(t, "the only election is the move of the leader", func(context.Context) error {
@@ -26,8 +27,10 @@ func defragmentationWhileClientsWrite(t *testing.T) {
 		now := s.statusOf("m1").RaftTerm
 		return wait.That(now <= term+1, "the term went from %d to %d", term, now)
 	})
+
 	w.flows(t)
 	w.stop(t)
+
 	for name, size := range s.sizes(t) {
 		if size > before[name]/2 {
 			t.Errorf("the db of %s has %d bytes, and had %d", name, size, before[name])
