@@ -31,11 +31,13 @@ func realEtcd(t *testing.T, members int) (*throwaway.Cluster, *controlplane.Etcd
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
+
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	if err := errors.Join(c.Start(ctx), c.WaitReady(ctx)); err != nil {
 		t.Fatal(err)
 	}
+
 	cluster := openReal(c)
 	t.Cleanup(cluster.Close)
 	return c, cluster

@@ -28,6 +28,7 @@ func controlPlane(t *testing.T) {
 	}
 	closed := l.Addr().String()
 	l.Close()
+
 	swap[fs.FS](t, &host.Root, fstest.MapFS{
 		"etc/kubernetes/manifests/kube-apiserver.yaml": {Data: []byte(`apiVersion: v1
 kind: Pod
@@ -132,6 +133,7 @@ func TestInstallUsesTheLocalApiserverSettings(t *testing.T) {
 			t.Errorf("%v, without %q:\n%s", err, line, pod)
 		}
 	}
+
 	unit, _, err := agentCommand(t.Context(), "install", "--render", "systemd", "--restart-command", "true", "--kubeconfig", "/etc/kubernetes/admin.conf")
 	for _, line := range []string{
 		"apiserver follow --file=/etc/kubernetes/manifests/kube-apiserver.yaml --copies=/var/lib/etcdha-apiserver --listen=127.0.0.1:8383 " +
@@ -147,6 +149,7 @@ func TestInstallUsesTheLocalApiserverSettings(t *testing.T) {
 // An agent whose etcd is down keeps running, reports the error in /readyz, and ends when its context does.
 func TestAgentWithoutEtcd(t *testing.T) {
 	controlPlane(t)
+
 	socket := filepath.Join(t.TempDir(), "agent.sock")
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -156,6 +159,7 @@ func TestAgentWithoutEtcd(t *testing.T) {
 		log = stderr
 		ended <- err
 	}()
+
 	client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}}}
@@ -173,6 +177,7 @@ func TestAgentWithoutEtcd(t *testing.T) {
 	if !strings.HasPrefix(ready, "503 ") {
 		t.Errorf("readyz: %q", ready)
 	}
+
 	stop()
 	if err := <-ended; err != nil || !strings.Contains(log, "cannot follow") {
 		t.Errorf("it ended with %v and the log\n%s", err, log)

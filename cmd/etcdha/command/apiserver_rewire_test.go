@@ -34,6 +34,7 @@ func newWired(t *testing.T) *wired {
 	real, cluster := realEtcd(t, 3)
 	config := real.Config()
 	w := &wired{t: t, file: filepath.Join(t.TempDir(), "kube-apiserver.yaml"), servers: config.Endpoints, cluster: cluster}
+
 	manifest := fmt.Sprintf(`apiVersion: v1
 kind: Pod
 metadata: {name: kube-apiserver}
@@ -52,10 +53,12 @@ spec:
 	if err := os.WriteFile(w.file, []byte(manifest), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	// These variables are for another etcd.
 	t.Setenv("ETCDCTL_ENDPOINTS", "https://192.0.2.77:2379")
 	t.Setenv("ETCDHA_CACERT", "/nonexistent/ca.crt")
 	t.Setenv("ETCDCTL_CERT", "/nonexistent/client.crt")
+
 	var err error
 	if w.members, err = cluster.Observe(t.Context()); err != nil {
 		t.Fatal(err)

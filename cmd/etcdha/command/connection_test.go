@@ -28,9 +28,11 @@ func TestEndpoints(t *testing.T) {
 		_etcd-client._tcp.etcd.example.            SRV 1 0 2379 m3.etcd.example.
 		_etcd-client-ssl-events._tcp.etcd.example. SRV 1 0 2379 events.etcd.example.
 		_etcd-client._tcp.plain.example.           SRV 1 0 2379 m1.plain.example.`)
+
 	secure := []string{"https://m1.etcd.example:2379", "https://m2.etcd.example:2379"}
 	all := append(slices.Clone(secure), "http://m3.etcd.example:2379")
 	here := []string{"http://127.0.0.1:1"}
+
 	for _, c := range []struct {
 		name, variables, flags string
 		want                   []string
@@ -64,6 +66,7 @@ func TestEndpoints(t *testing.T) {
 				name, value, _ := strings.Cut(variable, "=")
 				t.Setenv(name, value)
 			}
+
 			config, err := connectionOf(t, strings.Fields(c.flags)...)
 			if c.wrong != "" {
 				if err == nil {

@@ -64,11 +64,13 @@ func TestLoadbalancerFindsServers(t *testing.T) {
 		_, _ = io.WriteString(w, answer) // the client reports a lost connection
 	}))
 	defer api.Close()
+
 	kubeconfig := filepath.Join(t.TempDir(), "config")
 	text := `{clusters: [{name: c, cluster: {server: "` + api.URL + `", insecure-skip-tls-verify: true}}], contexts: [{name: c, context: {cluster: c}}], current-context: c}`
 	if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	file, found := printedFront(t, "--kubeconfig="+kubeconfig)
 	_, servers, _ := strings.Cut(file, "kubernetes-ca.crt\n\n")
 	if want := "    server cp-1 " + api.Listener.Addr().String() + "\n"; servers != want {

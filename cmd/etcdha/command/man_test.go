@@ -13,6 +13,7 @@ import (
 func TestManPageHasAllHelp(t *testing.T) {
 	rounds.FullOnly(t)
 	page := run(t, "man")
+
 	check := func(name string, c *cli.Command) {
 		_, section, found := strings.Cut(page, "\n.SS "+roff(name)+"\n")
 		if !found {
@@ -20,6 +21,7 @@ func TestManPageHasAllHelp(t *testing.T) {
 			return
 		}
 		section, _, _ = strings.Cut(section, "\n.S")
+
 		want := append(strings.Split(c.Description, "\n"), c.Usage, c.UsageText, c.ArgsUsage)
 		for _, f := range c.VisibleFlags() {
 			if topic := f.(cli.CategorizableFlag).GetCategory(); topic == "" || topic == c.Name {
@@ -32,6 +34,7 @@ func TestManPageHasAllHelp(t *testing.T) {
 			}
 		}
 	}
+
 	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
 		if !c.Hidden {
 			check("etcdha "+strings.Join(path, " "), c)

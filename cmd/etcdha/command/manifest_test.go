@@ -43,6 +43,7 @@ func TestManifestsHaveNoSecrets(t *testing.T) {
 	if err := errors.Join(os.WriteFile(file, []byte(configWithSecrets), 0o600), os.MkdirAll(filepath.Join(dir, "secrets/s3"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, command := range []string{"daemon", "cronjob"} {
 		for _, form := range []string{"yaml", "json"} {
 			args := []string{command, "manifest", "--config", file, "--image", "registry.example/etcdha", "-w", form}
@@ -50,10 +51,12 @@ func TestManifestsHaveNoSecrets(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			t.Setenv("S3_ACCESS_KEY", "very-secret-access")
 			if err := os.WriteFile(filepath.Join(dir, "secrets/s3/secret-key"), []byte("very-secret-key"), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			stdout, stderr, err := printedManifest(t, args...)
 			if err != nil || strings.Contains(stdout+stderr, "very-secret") {
 				t.Errorf("%s %s: %v:\n%s%s", command, form, err, stdout, stderr)
@@ -61,6 +64,7 @@ func TestManifestsHaveNoSecrets(t *testing.T) {
 			if stdout != bare {
 				t.Errorf("%s %s: the output depends on the secrets:\n%s", command, form, stdout)
 			}
+
 			for _, line := range []string{
 				"kubectl -n kube-system create secret generic etcdha-env --from-env-file=etcdha.env  # lines NAME=VALUE: S3_ACCESS_KEY\n",
 				"kubectl -n kube-system create secret generic s3 --from-file=secrets/s3/secret-key\n",

@@ -53,6 +53,7 @@ func TestOutStartsANewMember(t *testing.T) {
 	if err := os.WriteFile("etcd.yaml", []byte("the old one"), 0o640); err != nil {
 		t.Fatal(err)
 	}
+
 	const replace = "$ etcdha member replace m2 m2 --peer-urls=https://192.0.2.2:2380 --render=static-pod --out=etcd.yaml"
 	for _, story := range []string{
 		"| m1 leader\n| m2 stopped\n| m3\n\n> somebody starts it in 4s\n" + replace,
@@ -60,6 +61,7 @@ func TestOutStartsANewMember(t *testing.T) {
 	} {
 		told := tell.tell(story)
 		t.Log(told)
+
 		written, err := os.ReadFile("etcd.yaml")
 		expect.NoError(t, err)
 		info, err := os.Stat("etcd.yaml")
@@ -67,6 +69,7 @@ func TestOutStartsANewMember(t *testing.T) {
 		if info.Mode().Perm() != 0o640 {
 			t.Fatalf("etcd.yaml has the mode %v, want 0640", info.Mode())
 		}
+
 		var pod corev1.Pod
 		expect.NoError(t, yaml.UnmarshalStrict(written, &pod))
 		if len(pod.Spec.Containers) != 1 {
@@ -78,6 +81,7 @@ func TestOutStartsANewMember(t *testing.T) {
 		if strings.Contains(told, "apiVersion") || !strings.Contains(told, "etcd.yaml contains the configuration for starting member m2") {
 			t.Errorf("stdout has the manifest, or nothing says where it is:\n%s", told)
 		}
+
 		if err := os.Remove("etcd.yaml"); err != nil {
 			t.Fatal(err)
 		}
@@ -85,6 +89,7 @@ func TestOutStartsANewMember(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	told := tell.tell("| m1 leader\n\n$ etcdha member add m2 --peer-urls=https://192.0.2.2:2380 --out=etcd.yaml")
 	if !strings.Contains(told, "--out requires --render") {
 		t.Error(told)

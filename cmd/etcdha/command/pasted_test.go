@@ -21,6 +21,7 @@ func TestPastedText(t *testing.T) {
 	if err := os.WriteFile(archive, []byte("\x1f\x8b\x08\x00\xc2\xa0"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	usage := fail.WithHint(fail.Usagef("wrong"), "as before")
 	for _, c := range []struct {
 		name, variable string
@@ -42,6 +43,7 @@ func TestPastedText(t *testing.T) {
 	} {
 		t.Setenv("ETCDCTL_ENDPOINTS", c.variable)
 		err := explainPasted(t.Context(), c.err, c.args)
+
 		expect.Equal(t, c.name+": hint", fail.Hint(err), c.want)
 		expect.Equal(t, c.name+": error", err.Error(), c.err.Error())
 		expect.Equal(t, c.name+": is a usage error", errors.Is(err, fail.ErrUsage), errors.Is(c.err, fail.ErrUsage))
@@ -49,6 +51,7 @@ func TestPastedText(t *testing.T) {
 			t.Errorf("%s: the hint contains the password", c.name)
 		}
 	}
+
 	if err := explainPasted(t.Context(), nil, []string{"etcdha", "a\u00a0b"}); err != nil {
 		t.Error(err)
 	}

@@ -27,11 +27,13 @@ func TestPrintedCommandsCanBePasted(t *testing.T) {
 	if err != nil || len(ofGroups) == 0 {
 		t.Fatalf("no output of the groups: %v", err)
 	}
+
 	for _, file := range slices.Concat(files, ofGroups, []string{"../../../audit/testdata/checks.txt"}) {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for line := range strings.SplitSeq(string(data), "\n") {
 			line, isNext := strings.CutPrefix(strings.TrimPrefix(strings.TrimLeft(line, " !"), "hint: "), "next  ")
 			if isNext || strings.HasPrefix(line, "etcdha ") {

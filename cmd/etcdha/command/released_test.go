@@ -42,12 +42,14 @@ func flagLines(command string, flag cli.Flag) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s --%s $%s", command, flag.Names()[0], variable))
 		}
 	}
+
 	if f, ok := flag.(*cli.BoolFlag); ok { // its GetValue is always empty
 		value = fmt.Sprint(f.Value)
 	}
 	for _, name := range flag.Names() {
 		lines = append(lines, fmt.Sprintf("%s --%s %s = %q", command, name, kind, value))
 	}
+
 	if f, ok := flag.(cli.RequiredFlag); ok && f.IsRequired() {
 		return nil // a flag that is now required breaks released command lines
 	}

@@ -19,6 +19,7 @@ func TestEveryCommandIsWalked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	walked := []string{"init", "cronjob manifest"} // they make a configuration from their flags
 	walked = append(walked, "recover read")        // only init runs it, with --config
 	for _, line := range regexp.MustCompile(`(?m)^threeways .* etcdha (.*)$`).FindAllStringSubmatch(string(content), -1) {
@@ -28,6 +29,7 @@ func TestEveryCommandIsWalked(t *testing.T) {
 		}
 		walked = append(walked, strings.Join(typed.path, " "))
 	}
+
 	connects := func(f cli.Flag) bool { return f.Names()[0] == "store" || f.Names()[0] == "endpoints" }
 	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
 		if name := strings.Join(path, " "); slices.ContainsFunc(c.Flags, connects) && !slices.Contains(walked, name) {

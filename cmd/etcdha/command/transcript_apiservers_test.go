@@ -141,6 +141,7 @@ func (r *storyRegistry) apiserver(words []string) error {
 			return err
 		}
 	}
+
 	if s.agent > 0 || s.silent > 0 || s.stacked != "" || s.file != "" {
 		r.report(s, s.agent > 0 || s.silent > 0)
 	}

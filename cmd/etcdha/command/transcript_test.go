@@ -106,12 +106,14 @@ func newTeller(t *testing.T) *teller {
 	swap(t, &cmdline.Operator, func() string { return "ops@cp-1 (pid 4711)" })
 	swap(t, &console.CanAsk, func() bool { return len(tell.answers) > 0 })
 	swap(t, &console.Ask, tell.answer)
+
 	swap(t, &membercmd.TakeBackup, func(context.Context, *option.Writer, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {
 		if tell.backup != nil {
 			return nil, tell.backup
 		}
 		return []string{"20261121T030000Z-r90000-3f9a in file:///var/backups/etcd"}, nil
 	})
+
 	t.Chdir(t.TempDir())
 	return tell
 }
@@ -128,6 +130,7 @@ func (t *teller) tell(story string) string {
 	var told strings.Builder
 	var cluster []string
 	lines := strings.Split(strings.TrimRight(story, "\n"), "\n")
+
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
 		fmt.Fprintln(&told, line)
@@ -159,6 +162,7 @@ func (t *teller) tell(story string) string {
 		default:
 			continue
 		}
+
 		for i+1 < len(lines) && (lines[i+1] == "" || strings.HasPrefix(lines[i+1], "  ")) {
 			i++ // skip the recorded output
 		}
@@ -168,6 +172,7 @@ func (t *teller) tell(story string) string {
 			fmt.Fprintln(&told)
 		}
 	}
+
 	return told.String()
 }
 
@@ -180,9 +185,11 @@ func (t *teller) run(line string) {
 	if err != nil {
 		t.t.Fatal(err)
 	}
+
 	t.t.Setenv("ETCDHA_ENDPOINTS", strings.Join(t.cluster.Endpoints(), ","))
 	app := newApp("test")
 	app.Writer, app.ErrWriter = t.stdout(), t.stderr()
+
 	t.cluster.Recover()
 	err = runApp(t.t.Context(), app, args)
 	switch {
@@ -192,6 +199,7 @@ func (t *teller) run(line string) {
 		fmt.Fprintln(&t.printed, "  = killed")
 		return
 	}
+
 	fmt.Fprintln(t.stderr(), "etcdha:", err)
 	if hint := fail.Hint(err); hint != "" {
 		fmt.Fprintln(t.stderr(), "hint:", hint)
@@ -240,6 +248,7 @@ func splitWords(line string) ([]string, error) {
 	var args []string
 	var word strings.Builder
 	quoted, in := false, false
+
 	for _, r := range line {
 		switch {
 		case r == '\'':
@@ -255,6 +264,7 @@ func splitWords(line string) ([]string, error) {
 			in = true
 		}
 	}
+
 	if quoted {
 		return nil, fmt.Errorf("unclosed quote in %q", line)
 	}

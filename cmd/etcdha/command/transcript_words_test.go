@@ -107,10 +107,12 @@ func TestTranscriptsHaveAllFindings(t *testing.T) {
 		}
 		stories.Write(data)
 	}
+
 	known := append(reasons(t, "../../../membership/quorum/refusal.go"), codes(t, "../../../internal/finding/codes.go")...)
 	if len(known) < len(told) {
 		t.Errorf("%d reasons and codes, and %d entries", len(known), len(told))
 	}
+
 	for _, name := range known {
 		words, listed := told[name]
 		switch {

@@ -19,6 +19,7 @@ func TestThePolicyGrantsOnlyWhatTheStoreNeeds(t *testing.T) {
 		limited = objects + " map[NumericLessThanEquals:map[" + remainingDays + ":31]]"
 		kms     = "sse=aws:kms&sse-kms-key-id="
 	)
+
 	for _, c := range []struct {
 		query, action string
 		want          []string // resources with their conditions
@@ -38,6 +39,7 @@ func TestThePolicyGrantsOnlyWhatTheStoreNeeds(t *testing.T) {
 	} {
 		out, err := runInit(t, "--print=policy", "--store=s3://bucket/etcd?"+c.query)
 		expect.NoError(t, err)
+
 		var policy struct{ Statement []statement }
 		expect.NoError(t, json.Unmarshal([]byte(out), &policy))
 		var got []string
@@ -48,6 +50,7 @@ func TestThePolicyGrantsOnlyWhatTheStoreNeeds(t *testing.T) {
 		}
 		equal(t, c.action+" with "+c.query, got, c.want)
 	}
+
 	_, err := runInit(t, "--print=policy", "--store=backups")
 	expect.Contains(t, err, "an IAM policy applies only to S3 stores")
 }

@@ -22,16 +22,19 @@ func TestOutHasEachMemberOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out := filepath.Join(t.TempDir(), "etcd.service")
 	r := newStepReporter(&memberChange{
 		Call: &cmdline.Call{Console: console.Console{Stderr: io.Discard}}, stepOptions: new(stepOptions), start: startOptions{render: membership.RenderSystemd, out: out},
 		dataDir: "/data/etcd", walDir: "/wal/etcd",
 	})
+
 	for range 2 {
 		if err := r.install(o, c.ID("m2"), "m2"); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	unit, err := os.ReadFile(out)
 	expect.NoError(t, err)
 	expect.Equal(t, "number of ExecStart lines", strings.Count(string(unit), "ExecStart="), 1)

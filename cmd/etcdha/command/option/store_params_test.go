@@ -18,11 +18,13 @@ func TestCredentialsForOtherHosts(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "of S3")
 	t.Setenv("AZURE_STORAGE_KEY", "of Azure")
 	t.Setenv("AZURE_CLIENT_CERTIFICATE_PATH", certificate)
+
 	for url, want := range map[string][3]string{
 		"s3://backups/etcd": {"of S3", "", ""}, "azblob://backups/etcd": {"", "of Azure", "certificate"}, "/var/backups": {},
 	} {
 		s := remote.Environment{Variables: make(map[string]string), Files: make(map[string][]byte)}
 		err := AddCredentials(s, url)
+
 		got := [3]string{s.Variables["AWS_SECRET_ACCESS_KEY"], s.Variables["AZURE_STORAGE_KEY"], string(s.Files["AZURE_CLIENT_CERTIFICATE_PATH"])}
 		if err != nil {
 			t.Errorf("%s: %v", url, err)

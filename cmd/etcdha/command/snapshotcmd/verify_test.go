@@ -24,11 +24,13 @@ func TestLaggingMemberDoesNotChangeTheLineage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const clusterID = 0x48276a8f75b6a87
 	member := func(raftIndex uint64) *snapshot.Member {
 		return &snapshot.Member{Status: &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: clusterID}, RaftTerm: backup.RaftTerm, RaftIndex: raftIndex}}
 	}
 	members := []*snapshot.Member{member(backup.RaftIndex - 1), member(backup.RaftIndex + 100)}
+
 	for range 2 {
 		cluster := &snapshot.Cluster{ID: clusterID, Members: members}
 		if err := checkSameCluster(t.Context(), source.FromBackup(catalog, backup, time.Now), cluster); err != nil {

@@ -25,6 +25,7 @@ func TestTileAreasMatchTheirWeights(t *testing.T) {
 	if err := xml.Unmarshal(svg, &p); err != nil {
 		t.Fatalf("%v\n%s", err, svg)
 	}
+
 	if len(p.Tiles) != 4 {
 		t.Fatalf("%d tiles", len(p.Tiles))
 	}
@@ -37,9 +38,11 @@ func TestTileAreasMatchTheirWeights(t *testing.T) {
 			}
 		}
 	}
+
 	if strings.Contains(string(svg), "<script") || strings.Contains(string(svg), "\x1b") {
 		t.Errorf("a label is not escaped:\n%s", svg)
 	}
+
 	if err := xml.Unmarshal(treemap.SVG("", nil), &p); err != nil {
 		t.Error(err)
 	}
