@@ -119,6 +119,7 @@ func TestForeignObjectsAreNotAllListed(t *testing.T) {
 	for i := range 12_000 {
 		store.objects[fmt.Sprintf("idle/jobs/snapshot/%05d.json", i)] = nil
 	}
+
 	counted := &metered{Store: store}
 	c := &snapshot.Catalog{Store: counted, Cluster: "web"}
 	if got, err := c.Clusters(t.Context()); !errors.Is(err, snapshot.ErrForeign) || !slices.Equal(got, []string{"prod"}) {
@@ -127,6 +128,7 @@ func TestForeignObjectsAreNotAllListed(t *testing.T) {
 	if n := counted.listed.Load(); n > 23_000 {
 		t.Errorf("to find the clusters lists %d objects", n)
 	}
+
 	c.Cluster = "idle" // its jobs have never made a backup
 	if listed, err := c.Index(t.Context()); len(listed) != 0 || err != nil {
 		t.Errorf("%d backups, error %v", len(listed), err)
@@ -221,6 +223,7 @@ func TestFailedStoreIsNotEmpty(t *testing.T) {
 			return io.NopCloser(failingReader{unavailable}), nil
 		}},
 	}
+
 	for name, f := range tests {
 		t.Run(name, func(t *testing.T) {
 			catalog := &snapshot.Catalog{Store: f, Cluster: "prod"}

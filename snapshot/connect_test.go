@@ -47,6 +47,7 @@ func TestConnectIdentifiesTheMembers(t *testing.T) {
 	if c.ID != clusterID {
 		t.Errorf("cluster %x", c.ID)
 	}
+
 	var names []string
 	for _, m := range c.Members {
 		name := m.Name + " " + m.IDString()
@@ -58,6 +59,7 @@ func TestConnectIdentifiesTheMembers(t *testing.T) {
 	if want := []string{"m1 1", "m2 2 leads", "m3 3"}; !slices.Equal(names, want) {
 		t.Errorf("members %q, want %q", names, want)
 	}
+
 	if m := c.Member(3); m != c.Members[2] || !strings.HasPrefix(m.String(), "m3 (http://127.0.0.1:") {
 		t.Errorf("member 3 is %v", m)
 	}
@@ -138,12 +140,14 @@ func TestDiscoverFindsTheMembersThatWereNotGiven(t *testing.T) {
 	third.ClientURLs = []string{members[0].url, deadURL(t), members[2].url}
 	gone := &pb.Member{ID: 4, Name: "m4", ClientURLs: []string{deadURL(t)}}
 	members[1].members = append(members[1].members, gone)
+
 	c := connect(t, members[1])
 	for range 2 { // the second time finds nothing new
 		if silent := c.Discover(t.Context()); !slices.Equal(silent, []string{"m4 (4)"}) {
 			t.Errorf("silent are %q", silent)
 		}
 	}
+
 	var found []string
 	for _, m := range c.Members {
 		found = append(found, m.Name+" "+m.Endpoint)

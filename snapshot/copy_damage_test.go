@@ -35,6 +35,7 @@ func TestDamagedRecordIsNotCopied(t *testing.T) {
 func TestDamagedDataNeverBecomesAnObject(t *testing.T) {
 	c := newCopying(t)
 	good := c.from.objects[c.key("db.zst.age")]
+
 	for name, data := range map[string][]byte{
 		"flipped at first": flipped(good, 0), "flipped": flipped(good, len(good)/2), "flipped at last": flipped(good, len(good)-1),
 		"cut off": good[:len(good)-1], "empty": {}, "longer": append(bytes.Clone(good), 0), "twice": append(bytes.Clone(good), good...),
@@ -47,6 +48,7 @@ func TestDamagedDataNeverBecomesAnObject(t *testing.T) {
 			t.Errorf("%s: the target has %q", name, c.to.keys())
 		}
 	}
+
 	delete(c.from.objects, c.key("db.zst.age"))
 	if _, err := c.copy(t, c.to); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "has a manifest but no data") {
 		t.Errorf("without data: %v", err)

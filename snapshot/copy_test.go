@@ -208,6 +208,7 @@ func TestLaterHoldsAndReportsAreCopied(t *testing.T) {
 	c := newCopying(t)
 	must.Get(c.copy(t, c.to))
 	source := c.catalog(c.from)
+
 	step := func(held bool, added int, change func(*snapshot.Backup)) {
 		t.Helper()
 		backups, _ := list(t, source)
@@ -220,6 +221,7 @@ func TestLaterHoldsAndReportsAreCopied(t *testing.T) {
 		}
 		c.wantSame(t, "gone on")
 	}
+
 	step(false, 1, func(b *snapshot.Backup) { must.Do(source.Release(t.Context(), b, snapshot.Hold{Time: later(1)})) })
 	step(true, 2, func(b *snapshot.Backup) {
 		must.Do(source.Hold(t.Context(), b, snapshot.Hold{Time: later(2)}, bytes.NewReader([]byte{3, 4})))

@@ -122,6 +122,7 @@ func TestPlainFileOfADirectory(t *testing.T) {
 	b := s.mustSave().Stores[0].Backup
 	object := must.Get(filepath.Glob(filepath.Join(s.storage, "*", "*", "snapshots", b.ID, "db")))[0]
 	good := must.Get(os.ReadFile(object))
+
 	for _, test := range []struct {
 		name string
 		data []byte
@@ -138,6 +139,7 @@ func TestPlainFileOfADirectory(t *testing.T) {
 			t.Errorf("%s: error %v", test.name, err)
 		}
 	}
+
 	must.Do(os.WriteFile(object, good, 0o600))
 	if err := s.catalog.Get(t.Context(), b, s.file()); err != nil || !bytes.Equal(must.Get(os.ReadFile(s.file())), good) {
 		t.Errorf("the backup does not come back: error %v", err)
@@ -218,6 +220,7 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 		return &faulty{Store: k.store, open: func(context.Context, string) (io.ReadCloser, error) { return io.NopCloser(r), nil }}
 	}
 	good := k.store.objects[k.data]
+
 	tests := []struct {
 		name  string
 		ctx   context.Context
@@ -232,6 +235,7 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 		{"the connection breaks after the last byte", t.Context(), open(breaksAfter(bytes.NewReader(good), int64(len(good)), errDown)), errDown},
 		{"the caller gives up", cancelled, open(bytes.NewReader(good)), context.Canceled},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			catalog := &snapshot.Catalog{Store: test.store, Cluster: "prod"}
@@ -239,6 +243,7 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 			if !errors.Is(err, test.want) || kindOf(err) != nil {
 				t.Errorf("fetch: error %v, kind %v", err, kindOf(err))
 			}
+
 			dir := t.TempDir()
 			v, spool, err := catalog.VerifyBackup(test.ctx, k.backup, dir, newClock().Now)
 			if !errors.Is(err, test.want) {
@@ -253,6 +258,7 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 			}
 		})
 	}
+
 	if err := k.catalog.Fetch(t.Context(), k.backup, failingWriter{}); !errors.Is(err, errDown) || kindOf(err) != nil {
 		t.Errorf("the disk is full: error %v", err)
 	}
@@ -267,6 +273,7 @@ func TestFetchWithCache(t *testing.T) {
 	k := keep(t, 10)
 	k.catalog.CacheDir = t.TempDir()
 	good := k.store.objects[k.data]
+
 	for i, step := range []struct {
 		stored []byte
 		want   error
@@ -285,10 +292,12 @@ func TestFetchWithCache(t *testing.T) {
 			t.Fatalf("fetch %d has left %v", i+1, files)
 		}
 	}
+
 	name := filepath.Join(k.catalog.CacheDir, k.backup.ID+".db")
 	if info, err := os.Stat(name); err != nil || info.Mode() != 0o600 {
 		t.Errorf("the cached file is %v, error %v", info, err)
 	}
+
 	if err := os.WriteFile(name, flipped(k.stream, 9000), 0o600); err != nil {
 		t.Fatal(err)
 	}

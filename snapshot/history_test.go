@@ -24,6 +24,7 @@ func TestPeriods(t *testing.T) {
 		}
 		return m.Period()
 	}
+
 	got := snapshot.Periods([]snapshot.Period{
 		backup("a", 20, 27, 301, 400), // begins right after the end of the one before
 		backup("a", 10, 17, 100, 200),
@@ -32,6 +33,7 @@ func TestPeriods(t *testing.T) {
 		backup("a", -1, 49, 550, 650), // of an earlier version
 		backup("b", -1, 5, 0, 0),      // a new cluster
 	})
+
 	want := []snapshot.Period{
 		{Lineage: "b", Since: at(5), Until: at(5), First: 1, Last: 1, Backups: 1},
 		{Lineage: "a", Since: at(10), Until: at(27), First: 100, Last: 400, Backups: 3},
@@ -50,15 +52,18 @@ func TestResolveMoment(t *testing.T) {
 		m.CompactRevision, m.Revision = compacted, revision
 		return m
 	}
+
 	emergency := backup("20260101T001500Z", 1, 1000)
 	emergency.Kind = snapshot.KindEmergency
 	store.commit(backup("20260101T000000Z", 100, 200), backup("20260101T001000Z", 150, 300), emergency, backup("20260101T010000Z", 500, 600))
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
+
 	for revision, want := range map[int64]string{100: "20260101T000000Z", 200: "20260101T000000Z", 201: "20260101T001000Z", 600: "20260101T010000Z"} {
 		if b, err := c.ResolveRevision(t.Context(), revision, nil); err != nil || !strings.HasPrefix(b.ID, want) {
 			t.Errorf("revision %d: %+v, %v", revision, b, err)
 		}
 	}
+
 	for revision, want := range map[int64]string{
 		99:  "the nearest available revisions: 100 (in 20260101T000000Z-r8-beef)",
 		400: "the nearest available revisions: 300 (in 20260101T001000Z-r8-beef), 500 (in 20260101T010000Z-r8-beef)",
@@ -71,6 +76,7 @@ func TestResolveMoment(t *testing.T) {
 			t.Errorf("revision %d: %v, hint %q", revision, err, fail.Hint(err))
 		}
 	}
+
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for minute, want := range map[int]string{-5: "20260101T000000Z", 0: "20260101T000000Z", 1: "20260101T001000Z", 20: "20260101T010000Z"} {
 		if b, err := c.ResolveTime(t.Context(), start.Add(time.Duration(minute)*time.Minute), nil); err != nil || !strings.HasPrefix(b.ID, want) {

@@ -72,6 +72,7 @@ func (h *holding) names() []string {
 func TestHoldsAddUpAndAreReleasedTogether(t *testing.T) {
 	h := newHolding(t)
 	h.wantHeld(h.backup(), false)
+
 	h.hold()
 	h.hold()
 	h.release()
@@ -83,12 +84,14 @@ func TestHoldsAddUpAndAreReleasedTogether(t *testing.T) {
 	}; !slices.Equal(h.names(), want) {
 		t.Errorf("holds %q", h.names())
 	}
+
 	h.clock.now = start.AddDate(-1, 0, 0) // a wrong clock
 	h.hold()
 	h.release()
 	if n := len(h.names()); n != 8 {
 		t.Errorf("%d records: %q", n, h.names())
 	}
+
 	h.release() // nothing to release
 	if n := len(h.names()); n != 8 {
 		t.Errorf("%d records: %q", n, h.names())
@@ -109,6 +112,7 @@ func TestReleaseEndsOnlyKnownHolds(t *testing.T) {
 
 func TestManyHoldAndReleaseAtOnce(t *testing.T) {
 	h := newHolding(t)
+
 	var people sync.WaitGroup
 	for i := range byte(8) {
 		b := h.backup()
@@ -120,6 +124,7 @@ func TestManyHoldAndReleaseAtOnce(t *testing.T) {
 	if b := h.backup(); !b.Held() || len(h.names()) != 8 {
 		t.Errorf("held %t by %q", b.Held(), h.names())
 	}
+
 	for range 8 {
 		b := h.backup()
 		people.Go(func() {
@@ -159,11 +164,13 @@ func TestAHeldBackupIsNotPruned(t *testing.T) {
 func TestAHoldThatCannotBeKeptIsAnError(t *testing.T) {
 	h := newHolding(t)
 	h.hold()
+
 	h.catalog.Store = liar(h.store, nil)
 	b := h.backup()
 	if err := h.catalog.Release(t.Context(), b, snapshot.Hold{Time: start}); err == nil || !b.Held() {
 		t.Errorf("release: held %t, error %v", b.Held(), err)
 	}
+
 	h.catalog.Store = &faulty{Store: h.store, put: nil, open: brokenAt(h.store, "20261120T235211Z-0707-hold.json", errDown).open}
 	err := h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, bytes.NewReader([]byte{7, 7}))
 	if !errors.Is(err, errDown) ||
@@ -173,6 +180,7 @@ func TestAHoldThatCannotBeKeptIsAnError(t *testing.T) {
 	if err := h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, io.LimitReader(bytes.NewReader([]byte{1}), 1)); err == nil || !strings.Contains(err.Error(), "random") {
 		t.Errorf("without random bytes: %v", err)
 	}
+
 	// A hold never replaces another one.
 	h.catalog.Store = h.store
 	at := h.clock.Now().Add(-time.Second)

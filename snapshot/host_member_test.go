@@ -194,6 +194,7 @@ func buckets(t testing.TB, snapshot []byte) map[string]string {
 	must.Do(os.WriteFile(name, dbtest.Unseal(snapshot), 0o600))
 	db := must.Get(bolt.Open(name, 0o600, &bolt.Options{ReadOnly: true}))
 	defer db.Close()
+
 	all := make(map[string]string)
 	must.Do(db.View(func(tx *bolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {

@@ -26,6 +26,7 @@ import (
 // A copy has the same content as the stream of the member, however much is written and compacted meanwhile.
 func TestACopyOfTheDBFileEqualsTheStream(t *testing.T) {
 	h := newHostMember(t)
+
 	writing, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -39,6 +40,7 @@ func TestACopyOfTheDBFileEqualsTheStream(t *testing.T) {
 		}
 	}()
 	defer func() { close(writing); <-stopped }()
+
 	for range rounds.Of(5, 2) {
 		s, log, err := h.save(t, snapshot.FromHost)
 		if err != nil {

@@ -25,6 +25,7 @@ func TestIndexReadsNoObjects(t *testing.T) {
 		}
 		return all[0]
 	}
+
 	before := index()
 	if n := faulty.Count(storagetest.Any); n != 1 {
 		t.Errorf("%d operations", n)
@@ -35,6 +36,7 @@ func TestIndexReadsNoObjects(t *testing.T) {
 	expect.Equal(t, "records before the report", before.Records, 0)
 	expect.Equal(t, "the start is known", ok, true)
 	expect.Equal(t, "start", began, b.Started)
+
 	must.Do(c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: passed}))
 	after := index()
 	expect.Equal(t, "records after the report", after.Records, 1)
@@ -43,10 +45,12 @@ func TestIndexReadsNoObjects(t *testing.T) {
 	}
 	expect.Equal(t, "time of the verification", after.ReportedAt(snapshot.ReportVerification), start)
 	expect.Equal(t, "time of the rehearsal", after.ReportedAt(snapshot.ReportRehearsal), time.Time{})
+
 	read, err := c.Read(t.Context(), after)
 	expect.NoError(t, err)
 	expect.Equal(t, "ID of the backup that was read", read.ID, b.ID)
 	expect.Equal(t, "time of its newest report", read.ReportedAt(snapshot.ReportRehearsal, snapshot.ReportVerification), start)
+
 	if gone, err := c.Gone(t.Context(), b); gone || err != nil {
 		t.Errorf("gone: %t, %v", gone, err)
 	}

@@ -110,6 +110,7 @@ func TestLeftoverIsCheckedAgain(t *testing.T) {
 			prefix := store.upload(life, b.ID, "db.zst", long)
 			left := plan(t, &snapshot.Catalog{Store: store, Cluster: "prod"}).Leftovers[0]
 			change(store, b)
+
 			before := len(store.objects)
 			if err := left.Remove(t.Context()); err == nil || !strings.Contains(err.Error(), "remove "+prefix+": another process is writing to it") {
 				t.Errorf("error %v", err)
@@ -119,6 +120,7 @@ func TestLeftoverIsCheckedAgain(t *testing.T) {
 			}
 		})
 	}
+
 	store := january()
 	store.upload(life, "20260110T000000Z-r8-0001", "db.zst", long)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
@@ -182,15 +184,18 @@ func TestLeftoversOfAStoreThatFails(t *testing.T) {
 	if _, err := c.PlanPrune(t.Context(), lastOne, today); !errors.Is(err, errDown) {
 		t.Errorf("error %v", err)
 	}
+
 	prefix := store.upload(life, "20260110T000000Z-r8-0001", "db.zst", today.AddDate(0, 0, -2))
 	store.err = nil
 	f := &faulty{Store: store}
 	c.Store = f
 	left := plan(t, c).Leftovers[0]
+
 	f.list = errDown
 	if err := left.Remove(t.Context()); !errors.Is(err, errDown) {
 		t.Errorf("list: %v", err)
 	}
+
 	f.list, f.del = nil, func(context.Context, string) error { return storage.ErrLocked }
 	if err := left.Remove(t.Context()); !errors.Is(err, storage.ErrLocked) {
 		t.Errorf("delete: %v", err)

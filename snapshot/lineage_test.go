@@ -100,6 +100,7 @@ func TestSameLineage(t *testing.T) {
 	c := twoLineages()
 	backups, _ := list(t, c)
 	older, younger := backups[0], backups[3]
+
 	for _, test := range []struct {
 		name   string
 		backup *snapshot.Backup
@@ -115,10 +116,12 @@ func TestSameLineage(t *testing.T) {
 			t.Errorf("%s: %t, error %v", test.name, got, err)
 		}
 	}
+
 	c.Lineage = younger.Cluster.Lineage // the selected lineage does not matter
 	if got, err := c.SameLife(t.Context(), older, answers(clusterID, 7, 5000)(t.Context())); err != nil || got {
 		t.Errorf("of another lineage than the selected one: %t, error %v", got, err)
 	}
+
 	c.Store = &faulty{Store: c.Store, list: errDown}
 	if _, err := c.SameLife(t.Context(), older, answers(clusterID, 2, 300)(t.Context())); !errors.Is(err, errDown) {
 		t.Errorf("of a store that is down: error %v", err)
@@ -194,14 +197,17 @@ func TestEmergencyBackupKeepsLineage(t *testing.T) {
 	store := newMemory()
 	store.commit(inLineage(life, "20260101T000000Z", 4, 5000))
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
+
 	member := newSource(t, newKubernetes(t))
 	member.status.RaftTerm, member.status.RaftIndex = 4, 4000
 	s := newSaving(t, member, "store")
 	s.options.Catalogs, s.options.Emergency = []*snapshot.Catalog{c}, true
+
 	saved := s.mustSave().Stores[0].Backup
 	if saved.Cluster.Lineage != life || saved.Kind != snapshot.KindEmergency {
 		t.Errorf("lineage %s, kind %s", saved.Cluster.Lineage, saved.Kind)
 	}
+
 	for _, live := range []func(context.Context) *pb.StatusResponse{nobody, answers(clusterID, 4, 4000), answers(clusterID, 5, 6000)} {
 		if b, err := c.Resolve(t.Context(), "latest", live); err != nil || b.ID != "20260101T000000Z-r8-beef" {
 			t.Errorf("latest is %v, error %v", b, err)

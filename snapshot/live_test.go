@@ -88,6 +88,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 		e.Compact(8)
 		return e, verified(t, e.Snapshot())
 	}
+
 	t.Run("and the second answer fits", func(t *testing.T) {
 		e, v := compacted(t)
 		if first := must.Get(e.hashKV(8)); first.CompactRevision != 4 {
@@ -98,6 +99,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 			t.Errorf("%+v after %d hashes", got, member.hashes.Load())
 		}
 	})
+
 	t.Run("and meanwhile something was written", func(t *testing.T) {
 		e, v := compacted(t)
 		member := newSource(t, e)
@@ -111,6 +113,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	})
+
 	t.Run("and etcd 3.5 does not say what it has hashed", func(t *testing.T) {
 		e, v := compacted(t)
 		member := newSource(t, e)
@@ -123,6 +126,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 			t.Errorf("%+v after %d hashes", got, member.hashes.Load())
 		}
 	})
+
 	t.Run("but not of a member that has gone on", func(t *testing.T) {
 		e, v := compacted(t)
 		e.Put("more", "1")
@@ -151,6 +155,7 @@ func TestLiveCheckWithoutAComparableHash(t *testing.T) {
 	v := verified(t, newKubernetes(t).Snapshot())
 	behind := newEtcd(t)
 	behind.Put("a", "1")
+
 	tests := []struct {
 		name   string
 		hashKV func(int64) (*pb.HashKVResponse, error)
@@ -164,6 +169,7 @@ func TestLiveCheckWithoutAComparableHash(t *testing.T) {
 			return nil, status.Error(codes.Internal, "input/output error")
 		}, "input/output error"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			member := newMember(t, 1)
@@ -179,6 +185,7 @@ func TestLiveCheckWithoutAComparableHash(t *testing.T) {
 func TestAllMembersAreAskedTheLeaderLast(t *testing.T) {
 	e := newKubernetes(t)
 	v := verified(t, e.Snapshot())
+
 	members := three(t)
 	var order []uint64 // without a lock: the race detector finds concurrent requests
 	for _, m := range members {
@@ -191,6 +198,7 @@ func TestAllMembersAreAskedTheLeaderLast(t *testing.T) {
 		}
 	}
 	members[1].members = append(members[1].members, &pb.Member{ID: 4, Name: "m4", ClientURLs: []string{deadURL(t)}})
+
 	checks := connect(t, members[1]).Live(t.Context(), v.DB, v.Report, 0, true, newClock().Now)
 	if want := []uint64{1, 3, leaderID}; !slices.Equal(order, want) {
 		t.Errorf("asked %v, want %v", order, want)
@@ -208,6 +216,7 @@ func TestTheMemberThatASnapshotCameFromIsAsked(t *testing.T) {
 	for _, m := range members {
 		m.hashKV = e.hashKV
 	}
+
 	tests := []struct {
 		name   string
 		source uint64
@@ -218,6 +227,7 @@ func TestTheMemberThatASnapshotCameFromIsAsked(t *testing.T) {
 		{"not known", 0, "same on m2"},
 		{"gone", 9, "the source member 9 is not responding"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			checks := connect(t, members[1]).Live(t.Context(), v.DB, v.Report, test.source, false, newClock().Now)

@@ -22,18 +22,21 @@ func TestCopyWithoutMayAct(t *testing.T) {
 	v := newVault(t, true)
 	to := newMemory()
 	c := v.catalog(v.store)
+
 	c.MayAct = func() error {
 		if keys := strings.Join(to.keys(), " "); !strings.Contains(keys, "db.") {
 			t.Errorf("asked when there was only %q", keys)
 		}
 		return errPassive
 	}
+
 	if _, err := c.Copy(t.Context(), v.backups[0], to); !errors.Is(err, errPassive) {
 		t.Errorf("copy: %v", err)
 	}
 	if keys := strings.Join(to.keys(), " "); strings.Contains(keys, "manifest.json") {
 		t.Errorf("there is %q", keys)
 	}
+
 	c.MayAct = func() error { return nil }
 	if _, err := c.Copy(t.Context(), v.backups[0], to); err != nil {
 		t.Errorf("if MayAct succeeds: %v", err)
@@ -65,12 +68,14 @@ func TestSameLineageReadsOneManifest(t *testing.T) {
 	}}, Cluster: "prod"}
 	backups, _ := list(t, c)
 	newest := backups[len(backups)-1]
+
 	for text, want := range map[string]bool{"later": true, "gone back": false} {
 		opened = nil
 		s := &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: clusterID}, RaftTerm: newest.RaftTerm, RaftIndex: newest.RaftIndex}
 		if !want {
 			s.RaftIndex--
 		}
+
 		same, err := c.SameLife(t.Context(), backups[0], s)
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
@@ -98,17 +103,21 @@ func TestReportKeepsItsTimeAfterAFutureReport(t *testing.T) {
 		r.Time = at
 		must.Do(c.AddReport(t.Context(), backups[0], r))
 	}
+
 	if at := examined(); !at.IsZero() {
 		t.Errorf("never: %v", at)
 	}
+
 	add(start.Add(-time.Hour))
 	if at := examined(); !at.Equal(start.Add(-time.Hour)) {
 		t.Errorf("an hour ago: %v", at)
 	}
+
 	add(start.AddDate(1, 0, 0))
 	if at := examined(); !at.IsZero() {
 		t.Errorf("in a year: %v", at)
 	}
+
 	add(start.Add(-time.Minute))
 	if at := examined(); !at.Equal(start.Add(-time.Minute)) {
 		t.Errorf("after that: %v", at)

@@ -292,9 +292,11 @@ func TestAMoveIsFoundInAStoreThatNobodyPrunes(t *testing.T) {
 			want = newest.ID
 		}
 	}
+
 	counted := &metered{Store: store}
 	c := &snapshot.Catalog{Store: counted, Cluster: "prod"}
 	last := c.BeforeMoves(t.Context(), must.Get(c.Index(t.Context())), &snapshot.Backup{Manifest: newest})
+
 	if len(last) != 1 || last[0].ID != want {
 		t.Errorf("found %v, want only %s", last, want)
 	}

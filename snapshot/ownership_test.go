@@ -99,12 +99,14 @@ func TestContentKeepsClonesApart(t *testing.T) {
 	if theirs.Cluster.Lineage == ours.Cluster.Lineage || !ours.Trusted() {
 		t.Fatalf("the original goes on in %s, the clone in %s: %s", ours.Cluster.Lineage, theirs.Cluster.Lineage, ours.Suspicious)
 	}
+
 	if next := both.run(clone, "/staging/later/", 30); next.Cluster != theirs.Cluster || !next.Trusted() {
 		t.Errorf("the clone goes on in %s: %s", next.Cluster.Lineage, next.Suspicious)
 	}
 	if next := both.run(original, "/prod/later/", 1); next.Cluster != ours.Cluster || !next.Trusted() {
 		t.Errorf("the original goes on in %s: %s", next.Cluster.Lineage, next.Suspicious)
 	}
+
 	_, err := both.catalog.Resolve(t.Context(), snapshot.Latest, nil)
 	several, ok := errors.AsType[*snapshot.LineagesError](err)
 	if !ok || len(several.Newest) != 2 {
@@ -113,12 +115,14 @@ func TestContentKeepsClonesApart(t *testing.T) {
 	if !several.Newest[1].IsRivalOf(several.Newest[0]) {
 		t.Error("a restore of one twin would offer the other as its newer state")
 	}
+
 	slow := *both.catalog
 	slow.Connect = func(context.Context) (*snapshot.Cluster, error) { return nil, context.DeadlineExceeded }
 	counters := answers(must.Get(strconv.ParseUint(ours.Cluster.ID, 16, 64)), 99, 9999)
 	if b, err := slow.Resolve(t.Context(), snapshot.Latest, counters); !errors.As(err, &several) {
 		t.Errorf("the counters of a slow member choose a twin: %v, %v", b, err)
 	}
+
 	silent := *both.catalog
 	silent.Store = silentBelow{silent.Store, "prod/" + theirs.Cluster.Lineage}
 	if b, err := silent.Resolve(t.Context(), snapshot.Latest, nil); !errors.Is(err, storage.ErrUnavailable) {
@@ -210,6 +214,7 @@ func TestALaterTermInTheLineage(t *testing.T) {
 	both.start(disk)
 	both.put("/base/", 5)
 	both.save(-time.Hour)
+
 	outdated := both.member().Status
 	both.start(disk)
 	theirs, m := *both.save(-time.Minute).Manifest, both.member()
@@ -217,6 +222,7 @@ func TestALaterTermInTheLineage(t *testing.T) {
 	if own := must.Get(both.catalog.Whose(t.Context(), m, nil)); len(own.Others) > 0 {
 		t.Error("a status from before an election makes the cluster its own clone")
 	}
+
 	theirs.RaftTerm, theirs.Started = theirs.RaftTerm+1, theirs.Started.Add(time.Second)
 	theirs.ID = theirs.Started.Format("20060102T150405Z") + "-r6-beef"
 	both.catalog.Store.(*memory).commit(&theirs)

@@ -153,6 +153,7 @@ func TestPartsOfLargeValues(t *testing.T) {
 	e := newEtcd(t)
 	random, value := rand.NewChaCha8([32]byte{1}), make([]byte, 6<<20)
 	_, _ = random.Read(value) // never fails
+
 	for i := range 4 {
 		e.Put(fmt.Sprintf("/registry/secrets/default/%d", i), string(value[i<<20:][:1<<20]))
 	}
@@ -164,9 +165,11 @@ func TestPartsOfLargeValues(t *testing.T) {
 	for i := range 5 { // in the last page, which is read first
 		e.Put(fmt.Sprintf("/registry/configmaps/default/small-%d", i), "k8s\x00")
 	}
+
 	s := newSaving(t, newSource(t, e), "store")
 	b := s.mustSave().Stores[0].Backup
 	store := newRanged(s.catalog.Store)
+
 	_, err := (&snapshot.Catalog{Store: store, Cluster: "prod"}).OpenHistory(t.Context(), b, t.TempDir())
 	expect.ErrorIs(t, err, snapshot.ErrWhole)
 	if store.read < b.Stored.Size/4 || store.read > b.Stored.Size*9/10 {

@@ -39,10 +39,12 @@ func TestTwoPrunesLeaveABackupOfEachDay(t *testing.T) {
 			store.commitWhole(manifestAt(fmt.Sprintf("202601%02dT%02d0000Z", day, hour)))
 		}
 	}
+
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	daily := lastOne
 	daily.Daily = 25
 	p := must.Get(c.PlanPrune(t.Context(), daily, today))
+
 	var removed []string
 	err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{Done: func(name string, err error) {
 		if err == nil {
@@ -52,6 +54,7 @@ func TestTwoPrunesLeaveABackupOfEachDay(t *testing.T) {
 			must.Do(store.Delete(t.Context(), keyOf(manifestAt("20260106T020000Z"), "manifest.json")))
 		}
 	}})
+
 	expect.ErrorIs(t, err, snapshot.ErrChanged)
 	if len(removed) < 3 || len(removed) == 25 {
 		t.Errorf("removed %q, want at least 3 backups but not all 25", removed)

@@ -33,11 +33,13 @@ func TestWhatCountsAsVerified(t *testing.T) {
 		kind   string
 		checks snapshot.Checks
 	}
+
 	verified := report{snapshot.ReportVerification, upTo(snapshot.RungStructure, snapshot.Match)}
 	stored := report{snapshot.ReportVerification, upTo(snapshot.RungStored, snapshot.Match)}
 	damaged := report{snapshot.ReportVerification, upTo(snapshot.RungStored, snapshot.Mismatch)}
 	broken := report{snapshot.ReportVerification, upTo(snapshot.RungStructure, snapshot.Mismatch)}
 	rehearsed := report{snapshot.ReportRehearsal, upTo(snapshot.RungStructure, snapshot.Match)}
+
 	tests := []struct {
 		name    string
 		reports []report
@@ -54,6 +56,7 @@ func TestWhatCountsAsVerified(t *testing.T) {
 		{"rehearsed", []report{rehearsed}, "newest verified again, newest rehearsed"},
 		{"rehearsed, and later damaged", []report{rehearsed, damaged}, "newest rehearsed"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			c := &snapshot.Catalog{Store: january(), Cluster: "prod"}
@@ -62,6 +65,7 @@ func TestWhatCountsAsVerified(t *testing.T) {
 				report := snapshot.Report{Kind: r.kind, Time: start.Add(time.Duration(i) * time.Hour), Checks: r.checks}
 				must.Do(c.AddReport(t.Context(), backups[1], report))
 			}
+
 			p := plan(t, c)
 			reasons := strings.Join(p.Decisions[2].Reasons, ", ")
 			switch {

@@ -77,6 +77,7 @@ func TestPruneStopsWhenMayActFails(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)
+
 	passive, asked := errors.New("another one may be active"), 0
 	removed, told := 0, 0
 	err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{
@@ -92,6 +93,7 @@ func TestPruneStopsWhenMayActFails(t *testing.T) {
 			}
 		},
 	})
+
 	expect.ErrorIs(t, err, passive)
 	expect.Equal(t, "calls of MayAct", asked, 2)
 	expect.Equal(t, "removals that succeeded", removed, 1)
@@ -116,6 +118,7 @@ func TestPruneSkipsAnUploadThatItMayNotAbort(t *testing.T) {
 func TestPruneRemovesWhatThePlanSays(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
+
 	p := plan(t, c)
 	expect.Equal(t, "lineage", p.Lineage, life)
 	expect.Equal(t, "days kept", days(p, true), "04")
@@ -123,11 +126,13 @@ func TestPruneRemovesWhatThePlanSays(t *testing.T) {
 	expect.Equal(t, "other lineages", p.Others, nil)
 	expect.Equal(t, "problems", p.Problems, nil)
 	expect.Equal(t, "leftovers", p.Leftovers, nil)
+
 	carryOut(t, p)
 	newest := manifestAt("20260104T000000Z")
 	if want := []string{keyOf(newest, "db.zst"), keyOf(newest, "manifest.json")}; !slices.Equal(store.keys(), want) {
 		t.Errorf("left are %q, want %q", store.keys(), want)
 	}
+
 	again := plan(t, c)
 	if len(again.Remove()) != 0 {
 		t.Errorf("a second plan removes %s", days(again, false))
@@ -190,14 +195,17 @@ func TestUnreadableLineageIsAnError(t *testing.T) {
 	newer := inLineage("c1-bbbbbbbb", "20260110T000000Z", 1, 1)
 	store.objects[keyOf(newer, "manifest.json")] = sumAdded(`{"format":2`)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
+
 	_, err := c.PlanPrune(t.Context(), lastOne, today)
 	if !errors.Is(err, snapshot.ErrNewerFormat) || !strings.Contains(err.Error(), "backup "+newer.ID+" of c1-bbbbbbbb cannot be read") {
 		t.Errorf("error %v", err)
 	}
+
 	c.Lineage = life
 	if p := plan(t, c); days(p, false) != "03 02 01" || len(p.Problems) != 1 {
 		t.Errorf("the selected lineage: %+v", p)
 	}
+
 	c.Lineage = ""
 	for name, id := range map[string]string{"an older one": "20251231T000000Z-r8-beef", "one dated in the future": "20270101T000000Z-r8-beef", "no id": "notes"} {
 		store := january()
@@ -247,13 +255,16 @@ func TestTheManifestIsDeletedFirst(t *testing.T) {
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, _ := list(t, c)
 	must.Do(c.Release(t.Context(), backups[0], snapshot.Hold{Time: start}))
+
 	var deleted []string
 	c.Store = &faulty{Store: store, del: func(ctx context.Context, key string) error {
 		deleted = append(deleted, path.Base(key))
 		return store.Delete(ctx, key)
 	}}
+
 	p := must.Get(c.PlanPrune(t.Context(), lastOne, later(10)))
 	carryOut(t, p)
+
 	expect.Equal(t, "number of backups to remove", len(p.Remove()), 1)
 	if len(deleted) < 2 {
 		t.Fatalf("deleted %q, want at least two objects", deleted)
@@ -295,6 +306,7 @@ func TestAPlanOfAStoreThatFails(t *testing.T) {
 			t.Errorf("%s: %+v, error %v", name, p, err)
 		}
 	}
+
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)
 	c.Store = &faulty{Store: store, list: errDown}

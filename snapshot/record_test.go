@@ -24,6 +24,7 @@ func TestRecordHasItsSHA256(t *testing.T) {
 	need.Programs(t, "sha256sum")
 	v := newVault(t, true)
 	file := filepath.Join(t.TempDir(), "record.json")
+
 	for _, name := range v.names() {
 		if !strings.HasSuffix(name, ".json") {
 			continue
@@ -31,6 +32,7 @@ func TestRecordHasItsSHA256(t *testing.T) {
 		data := content(t, v.store, keyOf(v.backups[0].Manifest, name))
 		must.Do(os.WriteFile(file, data, 0o600))
 		out := must.Get(exec.CommandContext(t.Context(), "sh", "-c", `head -c -83 "$0" | sha256sum`, file).Output())
+
 		var record struct{ SHA256 string }
 		if err := json.Unmarshal(data, &record); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -38,6 +40,7 @@ func TestRecordHasItsSHA256(t *testing.T) {
 		if record.SHA256 == "" || !strings.HasPrefix(string(out), record.SHA256+" ") {
 			t.Errorf("%s has the sum %q, want that of sha256sum: %q", name, record.SHA256, out)
 		}
+
 		lines := strings.Split(string(data), "\n")
 		if len(lines) < 8 {
 			t.Fatalf("%s has %d lines, want at least 8: %.100q", name, len(lines), data)

@@ -93,6 +93,7 @@ func TestReportsOnStoredBytesAreNotAllRead(t *testing.T) {
 	store, c, b := reported(t)
 	counted := &metered{Store: store}
 	c.Store = counted
+
 	stored := snapshot.Checks{{Name: snapshot.RungStored, Verdict: snapshot.Match}, {Name: snapshot.RungStructure, Verdict: snapshot.NotAsked}}
 	day := 0
 	report := func(checks snapshot.Checks) {
@@ -111,15 +112,18 @@ func TestReportsOnStoredBytesAreNotAllRead(t *testing.T) {
 			t.Errorf("%d reports were read", n)
 		}
 	}
+
 	for range 20 {
 		report(stored)
 	}
 	latest(20)
+
 	report(passed)
 	for range 20 {
 		report(stored)
 	}
 	latest(21)
+
 	report(failed)
 	report(stored)
 	latest(42)

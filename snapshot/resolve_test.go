@@ -104,6 +104,7 @@ func TestUnreadableNewestBackup(t *testing.T) {
 	}
 	store.objects["prod/"+life+"/snapshots/notes/manifest.json"] = []byte("no time in its name")
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
+
 	for _, ref := range []string{"latest", "@2026-01-05T00:00:00Z", "@2026-01-04T00:00:00Z", "@2026-01-02T00:00:00Z"} {
 		newer := "20260104T000000Z-r8-beef"
 		if ref == "@2026-01-02T00:00:00Z" {
@@ -117,6 +118,7 @@ func TestUnreadableNewestBackup(t *testing.T) {
 			t.Errorf("%s: hint %q", ref, fail.Hint(err))
 		}
 	}
+
 	// An unreadable backup after the rehearsed one may have been rehearsed, too.
 	rehearsals(t, c, "20260101", true)
 	delete(store.objects, keyOf(manifestAt("20260104T000000Z"), "manifest.json"))
@@ -124,6 +126,7 @@ func TestUnreadableNewestBackup(t *testing.T) {
 		"the newest backup, 20260102T000000Z-r8-beef") {
 		t.Errorf("latest-rehearsed: %v, error %v", b, err)
 	}
+
 	for ref, want := range map[string]string{
 		"latest":                "20260103T000000Z-r8-beef",
 		"@2026-01-03T12:00:00Z": "20260103T000000Z-r8-beef",

@@ -52,6 +52,7 @@ func TestBadStreamLeavesNothing(t *testing.T) {
 	e := newKubernetes(t)
 	good := e.Snapshot()
 	half := good[:len(good)/2]
+
 	tests := []struct {
 		name   string
 		stream func(snapshotStream) error
@@ -97,6 +98,7 @@ func TestBadStreamLeavesNothing(t *testing.T) {
 		{"goes silent after the last byte", then(good, silence),
 			snapshot.ErrStalled, "the snapshot stream has stalled"},
 	}
+
 	for _, test := range tests {
 		for _, destination := range destinations {
 			t.Run(test.name+" into "+destination, func(t *testing.T) {
@@ -135,6 +137,7 @@ func TestBlobsOfAnySize(t *testing.T) {
 	e.Put("/registry/configmaps/default/large", strings.Repeat("0123456789abcdef", 1<<14))
 	stream := e.Snapshot()
 	random := rand.New(rand.NewPCG(7, 7))
+
 	member := newSource(t, e)
 	member.snapshot = func(s snapshotStream) error {
 		for rest := stream; len(rest) > 0; {
@@ -147,6 +150,7 @@ func TestBlobsOfAnySize(t *testing.T) {
 		}
 		return nil
 	}
+
 	for range 5 {
 		s := newSaving(t, member, "file")
 		s.mustSave()
@@ -161,6 +165,7 @@ func TestSlowStreamIsNotAStall(t *testing.T) {
 	t.Parallel()
 	const stall = 5 * time.Second
 	e := newKubernetes(t)
+
 	member := newSource(t, e)
 	member.snapshot = func(s snapshotStream) error {
 		tick := time.NewTicker(stall / 10)
@@ -174,6 +179,7 @@ func TestSlowStreamIsNotAStall(t *testing.T) {
 		}
 		return sends(rest)(s)
 	}
+
 	s := newSaving(t, member, "file")
 	s.options.StallTimeout = stall
 	s.mustSave()

@@ -61,9 +61,11 @@ func newSaving(t testing.TB, member *fakeMember, destination string) *saving {
 	store := must.Get(file.Open(t.Context(), &url.URL{Path: filepath.Join(dir, "store")}, true))
 	s := &saving{TB: t, storage: filepath.Join(dir, "store"), dir: filepath.Join(dir, "files")}
 	s.catalog = &snapshot.Catalog{Store: store, Cluster: "prod"}
+
 	must.Do(os.Mkdir(s.dir, 0o700))
 	must.Do(os.Mkdir(filepath.Join(dir, "spool"), 0o700))
 	must.Do(os.WriteFile(s.file(), []byte(yesterday), 0o644))
+
 	s.options = snapshot.SaveOptions{
 		Member: cluster.Members[0], SpoolDir: filepath.Join(dir, "spool"), StallTimeout: time.Minute,
 		Now: newClock().Now, Random: rand.NewChaCha8([32]byte{20}), Log: discard, Version: "v1.2.3",

@@ -30,6 +30,7 @@ func TestManifestOfASealedBackup(t *testing.T) {
 	two := new(seal.Recipients)
 	must.Do(two.Add(key.recipient))
 	must.Do(two.Add(newAgeKey(t).recipient))
+
 	tests := []struct {
 		name        string
 		options     seal.Options
@@ -44,16 +45,19 @@ func TestManifestOfASealedBackup(t *testing.T) {
 		{"encrypted for two", seal.Options{Recipients: two}, "db.zst.age", seal.Zstd},
 		{"encrypted and not compressed", seal.Options{Compression: seal.None, Recipients: key.recipients}, "db.age", seal.None},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			e := newKubernetes(t)
 			s := newSaving(t, newSource(t, e), "store")
 			s.options.Seal = test.options
 			saved := s.mustSave().Stores[0]
+
 			s.catalog.Identities = key.identities
 			backups, _ := list(t, s.catalog)
 			b := backups[0]
 			data := s.objectOf(b, test.object)
+
 			expect.Equal(t, "compression", b.Compression, test.compression)
 			expect.Equal(t, "name of the stored object", b.Stored.Name, test.object)
 			expect.Equal(t, "sum of the stored object", b.Stored.Sum, sumOf(data))
@@ -61,6 +65,7 @@ func TestManifestOfASealedBackup(t *testing.T) {
 			if files := filesIn(s.storage); len(files) != 2 {
 				t.Errorf("the store holds %q", files)
 			}
+
 			switch r := test.options.Recipients; {
 			case r == nil && b.Encryption != nil:
 				t.Errorf("encryption %+v", b.Encryption)
@@ -71,6 +76,7 @@ func TestManifestOfASealedBackup(t *testing.T) {
 			case r == nil && saved.Check.Detail != "read back; the decoded data matches the snapshot":
 				t.Errorf("check %+v", saved.Check)
 			}
+
 			if test.options.Format().Suffix() == "" && !bytes.Equal(data, e.Snapshot()) {
 				t.Error("an object without compression and encryption differs from the stream")
 			}
@@ -131,6 +137,7 @@ func TestWithoutAnIdentityTheStoredBytesAreVerified(t *testing.T) {
 	store := inMemory(t, v.store)
 	key := keyOf(v.backups[0].Manifest, "db.zst.age")
 	good := store.objects[key]
+
 	for name, test := range map[string]struct {
 		data    []byte
 		verdict string
@@ -142,6 +149,7 @@ func TestWithoutAnIdentityTheStoredBytesAreVerified(t *testing.T) {
 		store.objects[key] = test.data
 		c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 		dir := t.TempDir()
+
 		verification, spool, err := c.VerifyBackup(t.Context(), v.backups[0], dir, newClock().Now)
 		if err != nil || spool != nil {
 			t.Fatalf("%s: spool %v, error %v", name, spool, err)
@@ -157,6 +165,7 @@ func TestWithoutAnIdentityTheStoredBytesAreVerified(t *testing.T) {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}
+
 	// A store that fails is not a failed check.
 	c := &snapshot.Catalog{Store: brokenAt(store, "db.zst.age", errDown), Cluster: "prod"}
 	if _, _, err := c.VerifyBackup(t.Context(), v.backups[0], "", newClock().Now); !errors.Is(err, errDown) || kindOf(err) != nil {
@@ -169,6 +178,7 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 	b := v.backups[0]
 	opened := 0
 	c := &snapshot.Catalog{Store: counting(v.store, "db.zst.age", &opened), Cluster: "prod"}
+
 	for i, identities := range []*seal.Identities{nil, newAgeKey(t).identities} {
 		name := []string{"none", "another"}[i]
 		t.Run(name, func(t *testing.T) {
@@ -183,6 +193,7 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 			if want := "fetch backup " + b.ID + ": "; !strings.HasPrefix(err.Error(), want) {
 				t.Errorf("got the error %q, want the prefix %q", err, want)
 			}
+
 			keys, compare, _ := strings.Cut(fail.Hint(err), "\n")
 			if keys != "give an identity (private key) whose public key has one of these fingerprints: "+b.Encryption.Recipients[0] ||
 				!strings.HasPrefix(compare, "to print the fingerprint of an age key: age-keygen -y FILE ") {
@@ -196,6 +207,7 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 			}
 		})
 	}
+
 	verified, spool, err := c.VerifyBackup(t.Context(), b, "", newClock().Now)
 	if err != nil || spool != nil {
 		t.Fatalf("verified with another identity: spool %v, error %v", spool, err)
@@ -260,12 +272,14 @@ func TestPlainBytesNeverReachAStore(t *testing.T) {
 	secret := fmt.Sprintf("%x", rand.NewPCG(1, 2).Uint64()) + strings.Repeat("tOpSeCrEt-vAlUe.", 8)
 	e.Put("/registry/secrets/default/token", secret)
 	member, key := newSource(t, e), newAgeKey(t)
+
 	save := func(ctx context.Context, t *testing.T, store *tapped, options seal.Options) error {
 		s := newSaving(t, member, "store")
 		s.options.Catalogs, s.options.SignKey, s.options.Seal = []*snapshot.Catalog{{Store: store, Cluster: "prod"}}, signKey(1), options
 		_, err := snapshot.Save(ctx, s.options)
 		return err
 	}
+
 	everyOperation(t, func(ctx context.Context, t *testing.T, arrange func(storage.Store) *storagetest.Faulty) {
 		store := &tapped{Store: arrange(newMemory())}
 		_ = save(ctx, t, store, seal.Options{Compression: seal.None, Recipients: key.recipients}) // may fail
@@ -273,6 +287,7 @@ func TestPlainBytesNeverReachAStore(t *testing.T) {
 			t.Error("plain bytes reached the store")
 		}
 	})
+
 	open := &tapped{Store: newMemory()}
 	if err := save(t.Context(), t, open, seal.Options{Compression: seal.None}); err != nil || !open.holds(secret) {
 		t.Errorf("the test does not find the secret without encryption either; error %v", err)

@@ -68,6 +68,7 @@ func (s *several) wantKept(saved *snapshot.Saved, broken int) {
 	if saved == nil || len(saved.Stores) != len(s.stores) {
 		s.Fatalf("saved %+v", saved)
 	}
+
 	for i, stored := range saved.Stores {
 		backups := s.listed(i)
 		if i == broken {
@@ -77,6 +78,7 @@ func (s *several) wantKept(saved *snapshot.Saved, broken int) {
 			expect.Equal(s, fmt.Sprintf("backups in broken store %d", i), ids(backups), nil)
 			continue
 		}
+
 		if stored.Err != nil || stored.Backup == nil {
 			s.Errorf("store %d: got %+v, want a backup and no error", i, stored)
 			continue
@@ -85,6 +87,7 @@ func (s *several) wantKept(saved *snapshot.Saved, broken int) {
 		if stored.Catalog != s.options.Catalogs[i] {
 			s.Errorf("result %d has the catalog %+v, want catalog %d of the options", i, stored.Catalog, i)
 		}
+
 		wantChecks(s, snapshot.Checks{stored.Check}, "stored bytes match")
 		wantWhole(s, s.stores[i], older{stored.Backup.ID: s.etcd.Snapshot()})
 		other := saved.Stores[(broken+1)%len(s.stores)].Backup
@@ -94,6 +97,7 @@ func (s *several) wantKept(saved *snapshot.Saved, broken int) {
 		expect.Equal(s, fmt.Sprintf("ID in store %d", i), stored.Backup.ID, other.ID)
 		expect.Equal(s, fmt.Sprintf("lineage in store %d", i), stored.Backup.Cluster.Lineage, other.Cluster.Lineage)
 	}
+
 	if saved.File != (s.options.File != "") {
 		s.Errorf("FILE is kept: %t", saved.File)
 	}

@@ -50,6 +50,7 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 	pkcs8, pkix := must.Get(x509.MarshalPKCS8PrivateKey(signKey(1))), must.Get(x509.MarshalPKIXPublicKey(signKey(1).Public()))
 	rsa8, rsaPublic := must.Get(x509.MarshalPKCS8PrivateKey(rsaKey)), must.Get(x509.MarshalPKIXPublicKey(rsaKey.Public()))
 	const secret = "c2VjcmV0IHRoYXQgbm9ib2R5IHNob3VsZCBzZWU"
+
 	both := map[string][]byte{
 		"empty":           nil,
 		"garbage":         []byte(secret),
@@ -64,10 +65,12 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 		"mislabelled too": pemOf("PRIVATE KEY", pkix),
 		"an age identity": []byte("AGE-SECRET-KEY-1" + strings.ToUpper(secret)),
 	}
+
 	sign, verify := map[string][]byte{"the public one": pemOf("PUBLIC KEY", pkix)}, map[string][]byte{"the private one": pemOf("PRIVATE KEY", pkcs8)}
 	for name, data := range both {
 		sign[name], verify[name] = data, data
 	}
+
 	for name, data := range sign {
 		key, err := snapshot.ReadSignKey(pemFile(t, data))
 		wantNoKey(t, "sign with "+name, len(key), data, err)
@@ -76,6 +79,7 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 		key, err := snapshot.ReadVerifyKey(pemFile(t, data))
 		wantNoKey(t, "verify with "+name, len(key), data, err)
 	}
+
 	if _, err := snapshot.ReadSignKey(filepath.Join(t.TempDir(), "absent")); !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), "read key: ") {
 		t.Errorf("absent: %v", err)
 	}
@@ -88,6 +92,7 @@ func wantNoKey(t *testing.T, what string, length int, data []byte, err error) {
 		t.Errorf("%s: got %v, want a usage error that names key.pem", what, err)
 		return
 	}
+
 	said := err.Error() + fail.Hint(err)
 	if !strings.Contains(fail.Hint(err), "openssl ") {
 		t.Errorf("%s: hint %q", what, fail.Hint(err))
@@ -118,6 +123,7 @@ func TestBackupsNeedATrustedSignature(t *testing.T) {
 	plain := inMemory(t, unsigned.store)
 	good := inMemory(t, signed.store)
 	first, second := signed.backups[0].Manifest, signed.backups[1].Manifest
+
 	change := func(name string, data []byte) *memory {
 		store := good.clone()
 		store.objects[keyOf(first, name)] = data
@@ -125,6 +131,7 @@ func TestBackupsNeedATrustedSignature(t *testing.T) {
 	}
 	forged := *first
 	forged.Revision = 9
+
 	tests := []struct {
 		name  string
 		store *memory
@@ -146,6 +153,7 @@ func TestBackupsNeedATrustedSignature(t *testing.T) {
 		{"with a manifest that was rewritten, sum and all", change("manifest.json", record(&forged)), public(signKey(1)),
 			"not signed by any"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			c := &snapshot.Catalog{Store: test.store, Cluster: "prod", VerifyKeys: test.keys}

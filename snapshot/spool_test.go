@@ -64,6 +64,7 @@ func TestSpoolReadersSeeAllBytesInOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 20))
 	var want []byte
 	var readers []<-chan read
+
 	for range 200 {
 		if random.IntN(20) == 0 {
 			readers = append(readers, follow(t.Context(), s))
@@ -75,8 +76,10 @@ func TestSpoolReadersSeeAllBytesInOrder(t *testing.T) {
 		must.Get(s.Write(part))
 		want = append(want, part...)
 	}
+
 	s.End(nil)
 	readers = append(readers, follow(t.Context(), s)) // everything is already written
+
 	for i, r := range readers {
 		if got := <-r; got.err != nil || !bytes.Equal(got.data, want) {
 			t.Errorf("reader %d: %d of %d bytes, error %v", i, len(got.data), len(want), got.err)
@@ -90,6 +93,7 @@ func TestSpoolReadersSeeAllBytesInOrder(t *testing.T) {
 func TestConcurrentWritesDoNotMix(t *testing.T) {
 	s, _ := newSpool(t)
 	reader := follow(t.Context(), s)
+
 	var writers sync.WaitGroup
 	var want []string
 	for w := range 8 {
@@ -102,8 +106,10 @@ func TestConcurrentWritesDoNotMix(t *testing.T) {
 			}
 		})
 	}
+
 	writers.Wait()
 	s.End(nil)
+
 	got := <-reader
 	lines := strings.Split(strings.TrimSuffix(string(got.data), "\n"), "\n")
 	slices.Sort(lines)

@@ -131,6 +131,7 @@ func TestLatestAfterALoss(t *testing.T) {
 	var log bytes.Buffer
 	c.Log = slog.New(slog.NewTextHandler(&log, nil))
 	live := answers(clusterID, 2, 450) // the empty cluster
+
 	b, err := c.Resolve(t.Context(), snapshot.Latest, live)
 	if err != nil || b.ID != idOf("20260102") {
 		t.Fatalf("%v, error %v", b, err)
@@ -138,6 +139,7 @@ func TestLatestAfterALoss(t *testing.T) {
 	if text := log.String(); !strings.Contains(text, "suspicious=3 newest="+idOf("20260105")) || !strings.Contains(text, "etcdha snapshot accept") {
 		t.Errorf("log: %s", text)
 	}
+
 	if b, err := c.Resolve(t.Context(), idOf("20260104"), live); err != nil || b.Trusted() {
 		t.Errorf("an id finds %v, error %v", b, err)
 	}
@@ -145,6 +147,7 @@ func TestLatestAfterALoss(t *testing.T) {
 	if b, err := c.ResolveTime(t.Context(), moment, live); err != nil || b.ID != idOf("20260102") {
 		t.Errorf("the backup of a moment is %v, error %v", b, err)
 	}
+
 	c.Lineage = "c1-bbbbbbbb"
 	_, err = c.Resolve(t.Context(), snapshot.Latest, nil)
 	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "etcdha snapshot accept "+idOf("20260105")) {
@@ -211,12 +214,14 @@ func TestAccept(t *testing.T) {
 	accept := func() []string {
 		return must.Get(c.Accept(t.Context(), b, snapshot.Hold{Time: start, Reason: "a new beginning"}, random))
 	}
+
 	if got := accept(); !slices.Equal(got, []string{idOf("20260104"), idOf("20260105")}) {
 		t.Errorf("accepted: %v", got)
 	}
 	if got := accept(); len(got) > 0 {
 		t.Errorf("accepted again: %v", got)
 	}
+
 	// A copy keeps it, and it holds nothing.
 	to := newMemory()
 	backups, _ := list(t, c)
@@ -225,6 +230,7 @@ func TestAccept(t *testing.T) {
 			t.Errorf("%s: held %t, trusted %t", b.ID, b.Held(), b.Trusted())
 		}
 	}
+
 	to.commit(b.Manifest)
 	to.objects[keyOf(b.Manifest, b.Stored.Name)] = make([]byte, b.Stored.Size)
 	must.Get(c.Copy(t.Context(), must.Get(c.Resolve(t.Context(), b.ID, nil)), to))

@@ -141,10 +141,12 @@ func (v *vault) complaint(t *testing.T, c *snapshot.Catalog, id string) (snapsho
 	if err != nil {
 		return nil, err
 	}
+
 	var plain bytes.Buffer
 	if err := c.Fetch(t.Context(), b, &plain); err == nil && !bytes.Equal(plain.Bytes(), v.all[id]) {
 		t.Errorf("%s: Get returned %d wrong bytes", id, plain.Len())
 	}
+
 	verification, spool, err := c.VerifyBackup(t.Context(), b, "", newClock().Now)
 	if err != nil {
 		return nil, err

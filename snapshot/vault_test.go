@@ -72,6 +72,7 @@ func newVault(t testing.TB, sealed bool) *vault {
 		sign, options.Recipients = signKey(1), key.recipients
 		v.verifyKeys, v.recipients, v.identities = public(sign), key.recipients, key.identities
 	}
+
 	at := newClock()
 	for _, value := range []string{"one", "two"} {
 		e.Put("/registry/pods/default/web", value)
@@ -83,6 +84,7 @@ func newVault(t testing.TB, sealed bool) *vault {
 		v.addRecords(t, b)
 		at.now = at.now.AddDate(0, 0, 1)
 	}
+
 	v.backups, _ = list(t, v.catalog(v.store))
 	return v
 }

@@ -129,6 +129,7 @@ func TestRecordsAreThoseOfEtcd(t *testing.T) {
 	if err := w.Append(t.Context(), Header{}, s, seal.Options{}, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	err := w.Poll(t.Context(), Position{Number: 1}, func(s *Segment) error {
 		got = append(got, fmt.Sprint(s.TTL, s.Leases != nil, s.CompactRevision, *s.HashKV))
@@ -137,6 +138,7 @@ func TestRecordsAreThoseOfEtcd(t *testing.T) {
 			return nil
 		})
 	})
+
 	want := []string{
 		"map[7:60] true 1 {9 2 0}",
 		"00000000000000025f0000000000000000 0a037075741002180220012a01323007 1800000002",
@@ -257,11 +259,13 @@ func TestReadingsAt(t *testing.T) {
 	w.add(MergeAtOnce + keptSingle)
 	w.merge()
 	last := w.revision
+
 	late := w.next(1)
 	late.Late, late.Since, late.Until = true, second(1000), second(1000)
 	if err := w.Append(t.Context(), w.end, late, w.sealing, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	span := w.index().Spans[0]
 	for _, n := range []int64{0, 2, 3, 50, 129, 130, 131, last, 999} {
 		got, err := w.ReadingsAt(t.Context(), span, second(n).Add(time.Millisecond))

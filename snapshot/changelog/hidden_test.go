@@ -36,6 +36,7 @@ func (d *deletedLog) Versions(_ context.Context, _, after string) iter.Seq2[[]st
 func TestHiddenSkipsWhatWasMerged(t *testing.T) {
 	const large = MergeAtOnce * MergeAtOnce
 	const segments = 5*large + 2*MergeAtOnce + 3
+
 	w := newWritten(t)
 	var keys []string
 	for _, size := range []int64{1, MergeAtOnce, large} {
@@ -44,6 +45,7 @@ func TestHiddenSkipsWhatWasMerged(t *testing.T) {
 		}
 	}
 	slices.Sort(keys)
+
 	for canSkip, most := range map[bool]int{true: 200, false: len(keys) + 10} {
 		store := &deletedLog{keys: keys, canSkip: canSkip}
 		found, err := w.Hidden(t.Context(), store, time.Time{})

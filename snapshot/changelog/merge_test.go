@@ -30,6 +30,7 @@ func (w *written) merge() *Index {
 func TestMergeChangesNoSegment(t *testing.T) {
 	w := newWritten(t)
 	w.add(2*MergeAtOnce + keptSingle)
+
 	read := 0
 	err := w.Read(t.Context(), Position{Number: 1}, func(s *Segment) error {
 		if read++; s.Number == 10 {
@@ -40,6 +41,7 @@ func TestMergeChangesNoSegment(t *testing.T) {
 	if read != int(w.end.Number) || err != nil {
 		t.Errorf("%d of %d segments were read: %v", read, w.end.Number, err)
 	}
+
 	files := w.files()
 	if len(files) != 2+keptSingle || filepath.Base(files[1]) != "000000000065-000000000128-r130-r257-20270115T080210.000Z-20270115T080417.000Z" {
 		t.Errorf("files: %v", files)
@@ -77,11 +79,13 @@ func TestMergeThroughEveryFault(t *testing.T) {
 	w.add(3)
 	w.revision += 10 // a hole ends a group
 	w.add(keptSingle)
+
 	sound := w.Store
 	original := t.TempDir()
 	if err := os.CopyFS(original, os.DirFS(w.dir)); err != nil {
 		t.Fatal(err)
 	}
+
 	try := func(op storagetest.Op, nth int, fault storagetest.Fault) (requests int) {
 		if err := errors.Join(os.RemoveAll(filepath.Join(w.dir, "c")), os.CopyFS(w.dir, os.DirFS(original))); err != nil {
 			t.Fatal(err)
@@ -89,6 +93,7 @@ func TestMergeThroughEveryFault(t *testing.T) {
 		faulty := storagetest.NewFaulty(sound)
 		faulty.On(op, nth, fault)
 		_, _ = (&Log{Store: faulty, Cluster: w.Cluster, Lineage: w.Lineage}).Merge(t.Context())
+
 		for range 2 {
 			if got := w.spans(); got != "2-7 18-49" {
 				t.Fatalf("%s %d: spans %s", op, nth, got)
@@ -103,6 +108,7 @@ func TestMergeThroughEveryFault(t *testing.T) {
 		}
 		return faulty.Count(op)
 	}
+
 	for nth := 1; try(storagetest.Any, nth, storagetest.Fail(errDisk)) >= nth; {
 		nth++
 	}

@@ -48,11 +48,13 @@ func boltCheck(path string) (err error) {
 		}
 	}()
 	debug.SetPanicOnFault(true)
+
 	db, err := bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+
 	return db.View(func(tx *bolt.Tx) error {
 		var first error
 		for err := range tx.Check() {

@@ -51,6 +51,7 @@ func buildBolt(t testing.TB, s boltShape, seed uint64) []byte {
 		}
 		return nil
 	}))
+
 	for b := range s.buckets {
 		name := fmt.Appendf(nil, "bucket-%04d", b)
 		must.Do(db.Update(func(tx *bolt.Tx) error {
@@ -62,6 +63,7 @@ func buildBolt(t testing.TB, s boltShape, seed uint64) []byte {
 			}))
 		}
 	}
+
 	must.Do(db.Close())
 	return must.Get(os.ReadFile(path))
 }

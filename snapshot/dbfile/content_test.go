@@ -27,10 +27,12 @@ func TestContentOfFurnishedCluster(t *testing.T) {
 	m.KV.Put([]byte("/registry/leases/a"), nil, 5)
 	m.put("/registry/leases/a", []byte("{}"))
 	m.Compact(2)
+
 	got, err := open(t, m.Snapshot()).Content(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	peers := func(url string) []string { return []string{url} }
 	want := &dbfile.Content{
 		CompactRevision: 2,
@@ -51,6 +53,7 @@ func TestContentOfFurnishedCluster(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("content (-want +got):\n%s", diff)
 	}
+
 	r := inspect(t, m.Snapshot())
 	if diff := cmp.Diff(*want, r.Content); diff != "" {
 		t.Errorf("content of Inspect (-want +got):\n%s", diff)
@@ -101,6 +104,7 @@ func TestContentReportsAuth(t *testing.T) {
 func TestContentOfOldVersions(t *testing.T) {
 	m := newMember(t)
 	m.furnish()
+
 	snap := alter(t, m.Snapshot(), func(tx backend.UnsafeReadWriter) {
 		schema.UnsafeClearStorageVersion(tx)
 		tx.UnsafeDelete(schema.Meta, schema.MetaTermKeyName)
@@ -109,6 +113,7 @@ func TestContentOfOldVersions(t *testing.T) {
 	expect.Equal(t, "storage version", r.StorageVersion, "")
 	expect.Equal(t, "raft term", r.RaftTerm, 0)
 	expect.Equal(t, "raft index", r.RaftIndex, 4711)
+
 	m.put("/registry/pods/default/a", nil)
 	m.Compact(2)
 	snap = alter(t, m.Snapshot(), func(tx backend.UnsafeReadWriter) {
@@ -117,6 +122,7 @@ func TestContentOfOldVersions(t *testing.T) {
 	if r := agreesWithEtcdutl(t, snap); r.CompactRevision != 2 || r.FinishedCompact != 2 {
 		t.Errorf("compacted at %d, finished at %d", r.CompactRevision, r.FinishedCompact)
 	}
+
 	schema.NewMembershipBackend(nop, m.Backend).MustSaveClusterVersionToBackend(semver.New("3.4.0"))
 	if r := inspect(t, m.Snapshot()); r.ClusterVersion != "3.4.0" {
 		t.Errorf("cluster version %q", r.ClusterVersion)
@@ -129,6 +135,7 @@ func TestLeasesComeInOrder(t *testing.T) {
 	for range 300 {
 		h.grant()
 	}
+
 	var ids []lease.LeaseID
 	err := open(t, m.Snapshot()).ForEachLease(t.Context(), func(l dbfile.Lease) error {
 		id := lease.LeaseID(l.ID)
@@ -141,6 +148,7 @@ func TestLeasesComeInOrder(t *testing.T) {
 		ids = append(ids, id)
 		return nil
 	})
+
 	if err != nil || len(ids) != 300 {
 		t.Errorf("%d leases, %v", len(ids), err)
 	}

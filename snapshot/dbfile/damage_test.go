@@ -95,10 +95,12 @@ func TestSmallSnapshotIsSound(t *testing.T) {
 	if v := judge(t, snap); v != (verdicts{}) {
 		t.Fatalf("%+v", v)
 	}
+
 	m := image{dbtest.Unseal(snap)}
 	leaves := m.find(func(p imagePage) bool { return p.kind() == leafPage })
 	runs := m.find(func(p imagePage) bool { return len(p.b) > m.pageSize() })
 	r := inspect(t, snap)
+
 	expect.Equal(t, "page type of the key bucket's root", m.bucketRoot("key").kind(), branchPage)
 	if len(leaves) < 5 {
 		t.Errorf("got %d leaf pages, want at least 5", len(leaves))
@@ -121,6 +123,7 @@ func TestEveryFlippedByteIsReported(t *testing.T) {
 	branch := m.bucketRoot("key")
 	leaf := m.page(int(le.Uint64(branch.child(1))))
 	size := m.pageSize()
+
 	var places []int
 	for _, id := range []int{0, 1, branch.id, leaf.id} {
 		for i := range size {
@@ -134,6 +137,7 @@ func TestEveryFlippedByteIsReported(t *testing.T) {
 	for i := range dbfile.DigestSize {
 		places = append(places, len(snap)-1-i)
 	}
+
 	located := 0
 	for _, at := range places {
 		change := byte(1) << rng.IntN(8)
@@ -143,6 +147,7 @@ func TestEveryFlippedByteIsReported(t *testing.T) {
 		}
 		snap[at] ^= change
 	}
+
 	if v := judge(t, snap); v != (verdicts{}) {
 		t.Fatalf("after all changes were undone: %+v", v)
 	}
@@ -157,6 +162,7 @@ func TestStructuralBytesAreCheckedByStructure(t *testing.T) {
 	db := dbtest.Unseal(smallSnapshot(t))
 	m := image{db}
 	rng := seeded(13)
+
 	check := func(what string, p imagePage, b []byte) {
 		for i := range b {
 			change := byte(1) << rng.IntN(8)
@@ -172,6 +178,7 @@ func TestStructuralBytesAreCheckedByStructure(t *testing.T) {
 			}
 		}
 	}
+
 	m.walk(func(p imagePage) {
 		check("header", p, p.b[:12]) // a longer overflow into free pages is valid
 		last := p.count() - 1
@@ -186,6 +193,7 @@ func TestEveryTruncationIsReported(t *testing.T) {
 	rounds.FullOnly(t)
 	snap := smallSnapshot(t)
 	size := image{snap}.pageSize()
+
 	var lengths []int
 	for page := 0; page < len(snap); page += size {
 		for _, n := range []int{0, 1, 15, 16, 80, 511, 512, 512 + dbfile.DigestSize, dbfile.DigestSize, size - 1} {
@@ -201,6 +209,7 @@ func TestEveryTruncationIsReported(t *testing.T) {
 	for n := 1; n <= dbfile.DigestSize; n++ {
 		lengths = append(lengths, len(snap)-n)
 	}
+
 	for _, n := range lengths {
 		refused(t, judge(t, snap[:n]), "cut to %d of %d bytes", n, len(snap))
 		if n%size == 0 && n < len(snap)-dbfile.DigestSize {
@@ -210,6 +219,7 @@ func TestEveryTruncationIsReported(t *testing.T) {
 			}
 		}
 	}
+
 	for _, extra := range []int{1, 31, 33, size} {
 		refused(t, judge(t, append(bytes.Clone(snap), make([]byte, extra)...)), "%d bytes too many", extra)
 	}

@@ -86,6 +86,7 @@ func TestOpenFallsBackToTheOtherMeta(t *testing.T) {
 	m.KV.Commit()
 	m.put("/registry/pods/default/b", nil)
 	db := m.stop()
+
 	newest := image{db}.meta()
 	before := inspect(t, db)
 	newest[40]++
@@ -93,6 +94,7 @@ func TestOpenFallsBackToTheOtherMeta(t *testing.T) {
 	if before.Revision != 3 || after.Revision != 2 {
 		t.Errorf("revision %d before, %d after the newest meta page was torn", before.Revision, after.Revision)
 	}
+
 	for _, pageSize := range []int{1024, 4096, 65536} {
 		db := buildBolt(t, boltShape{pageSize: pageSize, buckets: 1, keys: 20, value: 20}, 1)
 		db[16]++ // the first meta page, which has the page size
@@ -164,6 +166,7 @@ func (b *brokenReader) ReadAt(p []byte, off int64) (int, error) {
 // An I/O error does not mean that the file is damaged.
 func TestReadErrorsAreNotDamage(t *testing.T) {
 	snap := smallSnapshot(t)
+
 	read := func(r io.ReaderAt) error {
 		f, err := dbfile.Open(r, int64(len(snap)))
 		if err != nil {
@@ -178,6 +181,7 @@ func TestReadErrorsAreNotDamage(t *testing.T) {
 		}
 		return f.Digest(t.Context())
 	}
+
 	reads := 0
 	for ; ; reads++ {
 		broken := &brokenReader{r: bytes.NewReader(snap), fine: reads}
@@ -189,6 +193,7 @@ func TestReadErrorsAreNotDamage(t *testing.T) {
 			t.Errorf("read %d fails: %v", reads, err)
 		}
 	}
+
 	if reads < 50 {
 		t.Errorf("only %d reads", reads)
 	}

@@ -126,10 +126,12 @@ func examine(t *testing.T, db []byte) {
 	if err != nil {
 		return
 	}
+
 	m.bounded(t, "CheckSnapshotForm", db, f.CheckSnapshotForm())
 	m.bounded(t, "Digest", db, f.Digest(t.Context()))
 	r, broken := f.Inspect(t.Context())
 	m.bounded(t, "Inspect", db, broken)
+
 	var records, leases int64
 	err = f.ForEachRecord(t.Context(), 0, func(r dbfile.Record) error { records++; return nil })
 	m.bounded(t, "ForEachRecord", db, err)
@@ -140,11 +142,13 @@ func examine(t *testing.T, db []byte) {
 		m.bounded(t, "HashKV", db, err)
 		return
 	}
+
 	hash, err := f.HashKV(t.Context(), r.Revision, r.CompactRevision)
 	m.bounded(t, "HashKV", db, err)
 	if err == nil && hash != r.HashKV {
 		t.Errorf("HashKV is %08x, Inspect says %08x", hash, r.HashKV)
 	}
+
 	if records != r.Records || leases != int64(r.Leases) {
 		t.Errorf("%d records and %d leases, Inspect says %d and %d", records, leases, r.Records, r.Leases)
 	}
@@ -168,6 +172,7 @@ func FuzzParseRecord(f *testing.F) {
 	f.Add(revisionKey(5, 1, true), must.Get(proto.Marshal(&mvccpb.KeyValue{Key: []byte("k")})))
 	f.Add(revisionKey(7, 0, false), []byte{})
 	f.Add([]byte("7"), []byte("\x0a\xff\xff\xff\xff\x0f"))
+
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		r, err := dbfile.ParseRecord(key, value)
 		if err != nil {
@@ -176,6 +181,7 @@ func FuzzParseRecord(f *testing.F) {
 			}
 			return
 		}
+
 		var kv mvccpb.KeyValue
 		if err := proto.Unmarshal(value, &kv); err != nil {
 			t.Fatalf("etcd cannot read what was accepted: %v", err)
@@ -186,6 +192,7 @@ func FuzzParseRecord(f *testing.F) {
 		if !bytes.Equal(key, revisionKey(r.Main, r.Sub, r.Tombstone)) {
 			t.Errorf("key %x was read as %d.%d, tombstone %v", key, r.Main, r.Sub, r.Tombstone)
 		}
+
 		again, err := dbfile.ParseRecord(key, must.Get(proto.Marshal(&kv)))
 		if err != nil || !sameFields(again, &kv) {
 			t.Errorf("written again: %+v, %v", again, err)

@@ -118,6 +118,7 @@ func TestHashKVAgreesWithLiveMember(t *testing.T) {
 func TestHashKVOfUnfinishedCompaction(t *testing.T) {
 	rounds.FullOnly(t)
 	var n tally
+
 	for seed := range uint64(12) {
 		for _, share := range []float64{0, 0.3, 0.7, 1} {
 			t.Run(fmt.Sprint("seed ", seed, " share ", share), func(t *testing.T) {
@@ -132,6 +133,7 @@ func TestHashKVOfUnfinishedCompaction(t *testing.T) {
 			})
 		}
 	}
+
 	wantAtLeast(t, "equal answers", n.equal, 1000)
 	wantAtLeast(t, "compacted answers", n.compacted, 1000)
 	wantAtLeast(t, "older answers", n.older, 20)
@@ -228,6 +230,7 @@ func TestHashKVWhereNewestRevisionIsCompacted(t *testing.T) {
 	m.put("/registry/pods/default/b", []byte("x"))
 	m.Delete("/registry/pods/default/b")
 	m.Compact(4)
+
 	snap := alter(t, m.Snapshot(), func(tx backend.UnsafeReadWriter) {
 		tombstone := mvcc.RevToBytes(mvcc.Revision{Main: 4}, mvcc.NewRevBytes())
 		tx.UnsafeDelete(schema.Key, append(tombstone, 't'))
@@ -235,9 +238,11 @@ func TestHashKVWhereNewestRevisionIsCompacted(t *testing.T) {
 	if r := agreesWithEtcdutl(t, snap); r.Revision != 2 || r.CompactRevision != 4 {
 		t.Fatalf("revision %d, compacted at %d", r.Revision, r.CompactRevision)
 	}
+
 	live := openMember(t, writeFile(t, dbtest.Unseal(snap)))
 	want, now, err := live.KV.HashStorage().HashByRev(0)
 	must.Do(err)
+
 	got, err := open(t, snap).HashKV(t.Context(), now, want.CompactRevision)
 	expect.NoError(t, err)
 	expect.Equal(t, "current revision", now, 4)

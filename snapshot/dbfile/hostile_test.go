@@ -24,6 +24,7 @@ func craft(pages ...[]byte) []byte {
 		db = append(db, make([]byte, -len(p)&(size-1))...)
 		put32(db[id*size+12:], len(db)/size-id-1)
 	}
+
 	for i, meta := range [][]byte{db, db[size:]} {
 		put64(meta, i)
 		put16(meta[8:], 4)
@@ -176,6 +177,7 @@ func TestPageRunIsBounded(t *testing.T) {
 	head := craft(leafOf(1, "key", bucketAt(3)), leafOf(0, "a", nil))
 	put64(head[56:], size/4096)
 	fixMeta(head)
+
 	for _, c := range []struct {
 		overflow int
 		want     string

@@ -81,11 +81,13 @@ func TestForEachRecordIsTheHistory(t *testing.T) {
 	m := newMember(t)
 	h := newHistory(m, seeded(8))
 	h.live(400)
+
 	want := pairsOf(m.Backend, schema.Key)
 	half := h.revision() / 2
 	for len(want) > 0 && mvcc.BytesToRev([]byte(want[0].key)).Main < half {
 		want = want[1:]
 	}
+
 	var tombstones, subs int
 	err := open(t, m.Snapshot()).ForEachRecord(t.Context(), half, func(r dbfile.Record) error {
 		var kv mvccpb.KeyValue
@@ -97,6 +99,7 @@ func TestForEachRecordIsTheHistory(t *testing.T) {
 		if !sameFields(r, &kv) {
 			t.Errorf("%s is %+v, want %+v", what, r, &kv)
 		}
+
 		if r.Tombstone {
 			tombstones++
 		}
@@ -106,6 +109,7 @@ func TestForEachRecordIsTheHistory(t *testing.T) {
 		want = want[1:]
 		return nil
 	})
+
 	if err != nil || len(want) > 0 {
 		t.Errorf("%d records were not visited, %v", len(want), err)
 	}
@@ -118,6 +122,7 @@ func TestForEachEndsEarly(t *testing.T) {
 	m := newMember(t)
 	newHistory(m, seeded(9)).live(50)
 	f := open(t, m.Snapshot())
+
 	enough := errors.New("enough")
 	n := 0
 	err := f.ForEach(t.Context(), "key", nil, func(_, _ []byte) error {
@@ -129,6 +134,7 @@ func TestForEachEndsEarly(t *testing.T) {
 	if !errors.Is(err, enough) || n != 3 {
 		t.Errorf("after %d pairs: %v", n, err)
 	}
+
 	err = f.ForEach(t.Context(), "keys", nil, func(_, _ []byte) error { return nil })
 	if !errors.Is(err, dbfile.ErrNoBucket) {
 		t.Errorf("missing bucket: %v", err)

@@ -18,6 +18,7 @@ func TestKeySetAgainstMap(t *testing.T) {
 		main      int64
 		tombstone bool
 	}
+
 	rng := rand.New(rand.NewPCG(1, 2))
 	set, oracle := newKeySet(), make(map[string]state)
 	key := func() string { return fmt.Sprintf("/registry/pods/namespace-%d/pod", rng.IntN(250_000)) }
@@ -29,6 +30,7 @@ func TestKeySetAgainstMap(t *testing.T) {
 	if len(oracle) < 190_000 {
 		t.Fatalf("only %d keys", len(oracle))
 	}
+
 	live := int64(0)
 	for k, want := range oracle {
 		main, tombstone, ok := set.newest([]byte(k))
@@ -45,6 +47,7 @@ func TestKeySetAgainstMap(t *testing.T) {
 	if got := set.live(); got != live {
 		t.Errorf("%d live keys, want %d", got, live)
 	}
+
 	for range 100_000 {
 		k := key() + "-never-seen"
 		if main, _, ok := set.newest([]byte(k)); ok || main != 0 {

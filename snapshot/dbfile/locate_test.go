@@ -32,14 +32,17 @@ func TestLocateRecords(t *testing.T) {
 	last := m.revision()
 	snap := m.Snapshot()
 	pageSize := inspect(t, snap).PageSize
+
 	for _, from := range []int64{0, last / 2, last - 20, last} {
 		needed := &noting{bytes.NewReader(snap), make(map[int64]bool), pageSize}
 		db := must.Get(dbfile.Open(needed, int64(len(snap))))
 		must.Do(db.LocateRecords(t.Context(), from, func(offset int64) { needed.pages[offset] = true }))
+
 		part := make([]byte, len(snap))
 		for offset := range needed.pages {
 			copy(part[offset:offset+pageSize], snap[offset:])
 		}
+
 		records := int64(0)
 		must.Do(open(t, part).ForEachRecord(t.Context(), from, func(dbfile.Record) error { records++; return nil }))
 		if want := last - max(from, 2) + 1; records != want || int64(len(needed.pages)) > 20+records/5 {

@@ -19,6 +19,7 @@ func TestMembersAreCorrectedByRaft(t *testing.T) {
 	voter := dbfile.Member{ID: 2, PeerURLs: []string{"https://192.0.2.2:2380"}}
 	learner := dbfile.Member{ID: 2, PeerURLs: voter.PeerURLs, IsLearner: true}
 	replaced := dbfile.Member{ID: 2, PeerURLs: first.PeerURLs}
+
 	for name, c := range map[string]struct {
 		raft        string
 		second      dbfile.Member
@@ -37,6 +38,7 @@ func TestMembersAreCorrectedByRaft(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
+
 	got, damaged := withMembers(t, `{"voters":[1`, first).ReadableContent(t.Context())
 	if !errors.As(damaged["meta"], new(*dbfile.CorruptError)) || len(got.Members) != 1 {
 		t.Errorf("with a damaged configuration: %v, %v", got.Members, damaged)

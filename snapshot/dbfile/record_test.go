@@ -76,6 +76,7 @@ func TestParseRecordRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 		key[at] = b
 		return key
 	}
+
 	for _, c := range []struct {
 		name       string
 		key, value []byte

@@ -49,6 +49,7 @@ func TestStatusOfRandomHistories(t *testing.T) {
 			if rng.IntN(10) == 0 {
 				m.deleteAll()
 			}
+
 			snap := m.Snapshot()
 			f := open(t, snap)
 			if err := f.CheckSnapshotForm(); err != nil {
@@ -61,6 +62,7 @@ func TestStatusOfRandomHistories(t *testing.T) {
 			if r.Revision != m.revision() && r.Revision != 0 { // 0: compacted to nothing
 				t.Errorf("revision %d, the member says %d", r.Revision, m.revision())
 			}
+
 			if r.CompactRevision > 0 {
 				compacted++
 			}
@@ -72,6 +74,7 @@ func TestStatusOfRandomHistories(t *testing.T) {
 			}
 		})
 	}
+
 	wantAtLeast(t, "compacted histories", compacted, 50)
 	wantAtLeast(t, "histories with free pages", shrunk, 50)
 	wantAtLeast(t, "histories that ended empty", empty, 5)
@@ -106,10 +109,12 @@ func TestStatusOfLargeValues(t *testing.T) {
 		m.put(h.key(i), kubeValue(rng, 1<<20+rng.IntN(1<<19)))
 	}
 	agreesWithEtcdutl(t, m.Snapshot())
+
 	m.Compact(m.revision())
 	before := agreesWithEtcdutl(t, m.Snapshot())
 	must.Do(m.Backend.Defrag())
 	after := agreesWithEtcdutl(t, m.Snapshot())
+
 	if after.TotalSize >= before.TotalSize || after.FreePages >= before.FreePages {
 		t.Errorf("defragmentation left %d bytes and %d free pages of %d and %d",
 			after.TotalSize, after.FreePages, before.TotalSize, before.FreePages)

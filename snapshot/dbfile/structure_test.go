@@ -81,6 +81,7 @@ func TestFreelistDamageIsNamed(t *testing.T) {
 	m := image{sound}
 	_, free := m.free()
 	first, last := int(le.Uint64(free[0])), int(le.Uint64(free[len(free)-1]))
+
 	for _, c := range []struct {
 		name   string
 		damage func(m image, list imagePage)
@@ -134,6 +135,7 @@ func TestDamageFoundByBoltIsReported(t *testing.T) {
 	rounds.FullOnly(t)
 	checker := newBoltChecker(t)
 	var seen, bySelf [len(damageKinds)]int
+
 	for _, shape := range boltShapes {
 		db := buildBolt(t, shape, 2)
 		for k, kind := range damageKinds {
@@ -161,6 +163,7 @@ func TestDamageFoundByBoltIsReported(t *testing.T) {
 			}
 		}
 	}
+
 	for k, kind := range damageKinds {
 		t.Logf("%-32s bbolt %3d, dbfile %3d", kind.name, seen[k], bySelf[k])
 		if seen[k] < kind.least {

@@ -81,12 +81,14 @@ func TestValuesOfHistory(t *testing.T) {
 	h := newHistory(m, seeded(21))
 	h.live(300)
 	r := inspect(t, m.Snapshot())
+
 	puts := int64(0)
 	for _, p := range pairsOf(m.Backend, schema.Key) {
 		if len(p.key) == 17 {
 			puts++
 		}
 	}
+
 	sum := r.Values.Protobuf + r.Values.JSON + r.Values.Other
 	for _, name := range []string{"aescbc:v1:key1", "secretbox:v1:key2", "kms:v2:vault"} {
 		sum += r.Values.Encrypted[name]
@@ -94,6 +96,7 @@ func TestValuesOfHistory(t *testing.T) {
 			t.Errorf("no value of %s", name)
 		}
 	}
+
 	expect.Equal(t, "values of all kinds", sum, puts)
 	wantAtLeast(t, "protobuf values", r.Values.Protobuf, 1)
 	wantAtLeast(t, "JSON values", r.Values.JSON, 1)

@@ -174,6 +174,7 @@ func TestWhatCannotBeUnpacked(t *testing.T) {
 	locked := zipped(named{"s.db", db})
 	locked[6] |= 1 // the flag for encryption in the header of the file
 	locked[bytes.LastIndex(locked, []byte("PK\x01\x02"))+8] |= 1
+
 	for name, test := range map[string]struct {
 		file []byte
 		ids  *seal.Identities

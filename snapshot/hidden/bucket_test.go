@@ -59,12 +59,14 @@ func (b *bucket) Put(ctx context.Context, key string, r io.Reader) error {
 	if err := b.Store.Put(ctx, key, io.TeeReader(r, &content)); err != nil {
 		return err
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var until time.Time
 	if b.lockFor > 0 {
 		until = b.now.Add(b.lockFor)
 	}
+
 	v := storage.Version{ID: strconv.Itoa(len(b.versions[key])), ETag: content.String(), Current: true}
 	v.Object = storage.Object{Key: key, Size: int64(content.Len()), Modified: b.now}
 	v.Open = func(context.Context) (io.ReadCloser, error) {
@@ -74,6 +76,7 @@ func (b *bucket) Put(ctx context.Context, key string, r io.Reader) error {
 		b.lockRequests.Add(1)
 		return until, nil
 	}
+
 	b.versions[key] = append(b.versions[key], v)
 	return nil
 }

@@ -75,6 +75,7 @@ func (s *store) extract(argument, namespace string, o kubernetes.ExtractOptions)
 	if o.Decrypter == nil {
 		o.Decrypter = new(kubernetes.Decrypter)
 	}
+
 	var manifests []string
 	result, err := kubernetes.Extract(s.t.Context(), db, o, func(m []byte) error {
 		manifests = append(manifests, string(m))
@@ -253,6 +254,7 @@ func (k storageKey) seal(t *testing.T, key, value string) string {
 	expect.NoError(t, err)
 	nonce := bytes.Repeat([]byte{7}, 24)
 	sealed := ""
+
 	switch k.provider {
 	case "aescbc":
 		padding := aes.BlockSize - len(value)%aes.BlockSize
@@ -267,6 +269,7 @@ func (k storageKey) seal(t *testing.T, key, value string) string {
 		secret := [32]byte([]byte(k.secret))
 		sealed = string(secretbox.Seal(nonce, []byte(value), (*[24]byte)(nonce), &secret))
 	}
+
 	return "k8s:enc:" + k.provider + ":v1:" + k.name + ":" + sealed
 }
 
@@ -275,6 +278,7 @@ func TestEncryptedAtRest(t *testing.T) {
 	expect.NoError(t, os.WriteFile(file, []byte(encryption), 0o600))
 	decrypter, err := kubernetes.ReadEncryptionConfig(file)
 	expect.NoError(t, err)
+
 	s := newStore(t)
 	plain := `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"password"},"data":{"password":"c2VjcmV0"}}`
 	for _, provider := range []string{"aescbc", "aesgcm", "secretbox"} {
@@ -283,17 +287,20 @@ func TestEncryptedAtRest(t *testing.T) {
 		if manifests, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{Decrypter: decrypter}); len(manifests) != 1 || !strings.Contains(manifests[0], "c2VjcmV0") {
 			t.Errorf("%s: %+v", provider, result)
 		}
+
 		_, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{})
 		if result.Unread != 1 {
 			t.Fatalf("%s without its key: got %d unread objects, want 1: %+v", provider, result.Unread, result)
 		}
 		expect.Contains(t, result.Errors[0], `encrypted with key "key1" (provider `+provider)
 		expect.Contains(t, fail.Hint(result.Errors[0]), "--encryption-config")
+
 		s.put(key, "k8s:enc:"+provider+":v1:key1:short")
 		if _, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{Decrypter: decrypter}); result.Unread != 1 {
 			t.Errorf("%s, damaged: %+v", provider, result)
 		}
 	}
+
 	s.put("secrets/shop/kms", "k8s:enc:kms:v2:vault:xyz")
 	if _, result := s.extract("secret/kms", "", kubernetes.ExtractOptions{Decrypter: decrypter}); result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), `KMS plugin "vault"`) {
 		t.Errorf("KMS: %+v", result)

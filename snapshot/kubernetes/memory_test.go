@@ -34,6 +34,7 @@ func TestMemoryOfManyObjects(t *testing.T) {
 	const many = 30_000
 	s := newStore(t)
 	empty := s.db()
+
 	renewed := metav1.NewMicroTime(time.Date(2026, 11, 20, 2, 40, 0, 0, time.UTC))
 	s.put("leases/kube-node-lease/a", &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &renewed}})
 	written := meta("settings")
@@ -41,9 +42,11 @@ func TestMemoryOfManyObjects(t *testing.T) {
 	s.put("configmaps/shop/settings", &corev1.ConfigMap{ObjectMeta: written})
 	value, err := s.KV.Range(t.Context(), []byte("/registry/configmaps/shop/settings"), nil, mvcc.RangeOptions{})
 	expect.NoError(t, err)
+
 	for i := range many {
 		s.put(fmt.Sprintf("configmaps/shop/settings-of-a-program-%d", i), string(value.KVs[0].Value))
 	}
+
 	db, prefix, decrypter := s.db(), objects.DefaultPrefix, new(kubernetes.Decrypter)
 	enough := errors.New("enough was read")
 	for _, look := range []struct {
@@ -72,10 +75,11 @@ func TestMemoryOfManyObjects(t *testing.T) {
 			held = inUse() - before
 			return enough
 		})
-		// Beside the digests, there are the pages that are read, and the authors of the newest changes.
+
 		if !errors.Is(err, enough) {
 			t.Errorf("%s: got the error %v, want %v", look.name, err, enough)
 		}
+		// Beside the digests, there are the pages that are read, and the authors of the newest changes.
 		if limit := int64(2*24*many + 4<<20); held < 0 || held > limit {
 			t.Errorf("%s holds %d KiB for %d objects, want 0 to %d", look.name, held>>10, many, limit>>10)
 		}

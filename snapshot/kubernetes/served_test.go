@@ -28,7 +28,9 @@ func TestServedVersions(t *testing.T) {
 		}}}},
 	}})
 	s.put("podsecuritypolicy/privileged", "k8s\x00\n#\n\x0epolicy/v1beta1\x12\x11PodSecurityPolicy")
+
 	manifests, result := s.extract("", "", kubernetes.ExtractOptions{})
+
 	const want = `apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

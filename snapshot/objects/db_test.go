@@ -41,6 +41,7 @@ func TestCountAtEveryRevision(t *testing.T) {
 		}
 		want[m.KV.Rev()] = counts
 	}
+
 	compacted := int64(1)
 	for i := range 400 {
 		key := fmt.Sprintf("%s/ns%d/%d", []string{"pods", "services/specs", "ranges/a"}[rng.IntN(3)], rng.IntN(2), rng.IntN(9))
@@ -57,6 +58,7 @@ func TestCountAtEveryRevision(t *testing.T) {
 			compacted = m.KV.Rev()
 		}
 	}
+
 	db := open(t, m)
 	for revision := compacted; revision <= m.KV.Rev(); revision++ {
 		counts, err := objects.Count(t.Context(), db, "/registry", revision)
@@ -69,11 +71,13 @@ func TestCountAtEveryRevision(t *testing.T) {
 			t.Fatalf("revision %d: %v, want %v", revision, got, want[revision])
 		}
 	}
+
 	newest, err := objects.Count(t.Context(), db, "/registry", 0)
 	expect.NoError(t, err)
 	if len(newest) != len(want[m.KV.Rev()]) {
 		t.Errorf("the newest revision has %v", newest)
 	}
+
 	for _, revision := range []int64{-1, compacted - 1, m.KV.Rev() + 1} {
 		if _, err := objects.Count(t.Context(), db, "/registry", revision); err == nil {
 			t.Errorf("revision %d can be counted", revision)
@@ -111,6 +115,7 @@ func TestTimesComeFromLeases(t *testing.T) {
 			m.Put("/registry/leases/shop/leader", leaseAt(t, start.AddDate(-1, 0, 0)))
 		}
 	}
+
 	timeline, err := objects.ReadTimeline(t.Context(), open(t, m), nil)
 	expect.NoError(t, err)
 	for revision, at := range written {
@@ -127,6 +132,7 @@ func TestTimesComeFromLeases(t *testing.T) {
 		if !from.IsZero() && to.Sub(from) > 7*time.Second {
 			t.Errorf("revision %d: the period lasts %s, want at most 7s", revision, to.Sub(from))
 		}
+
 		known, ok := timeline.Revision(at)
 		if !ok && at != start {
 			t.Errorf("at %s: no revision is known, want about %d", at, revision)
@@ -138,6 +144,7 @@ func TestTimesComeFromLeases(t *testing.T) {
 			t.Errorf("at %s: got revision %d, want at least %d", at, known, revision-12)
 		}
 	}
+
 	if revision, ok := timeline.Revision(start.Add(-time.Second)); ok {
 		t.Errorf("revision %d is older than the history", revision)
 	}

@@ -58,6 +58,7 @@ func TestSelector(t *testing.T) {
 	} {
 		ids[key], _ = objects.ParseKey("/registry", []byte("/registry/"+key))
 	}
+
 	for _, c := range []struct{ argument, namespace, want string }{
 		{"", "shop", "namespaces/shop deployments/shop/web services/specs/shop/web ingress/shop/web networkpolicies/shop/web " +
 			"serving.knative.dev/services/shop/web cert-manager.io/certificates/shop/web example.com/policies/shop/web"},
@@ -84,11 +85,13 @@ func TestSelector(t *testing.T) {
 			}
 		}
 	}
+
 	for _, wrong := range []string{"/", "/web", "deploy/", "deploy/web/x"} {
 		if _, err := objects.NewSelector(wrong, ""); err == nil {
 			t.Errorf("%q is accepted", wrong)
 		}
 	}
+
 	var all objects.Selector
 	for key, id := range ids {
 		if !all.Selects(id) {

@@ -26,12 +26,14 @@ func asTheOracleSays(h history, _ dice) error {
 		{"hourly", h.policy.Hourly, hour}, {"daily", h.policy.Daily, day}, {"weekly", h.policy.Weekly, week},
 		{"monthly", h.policy.Monthly, month}, {"yearly", h.policy.Yearly, year},
 	}
+
 	plan := h.plan()
 	type entry struct{ lineage, id string }
 	kept := make(map[entry]bool) // kept by a rule of their own
 	for _, d := range plan {
 		kept[entry{d.Lineage, d.ID}] = kept[entry{d.Lineage, d.ID}] || d.Keep && !isTwin(d)
 	}
+
 	for _, d := range plan {
 		o := oracle{h, d.Backup}
 		keep := o.protected() || o.neededUntilBetter() || o.covered() || o.amongLast()
@@ -43,6 +45,7 @@ func asTheOracleSays(h history, _ dice) error {
 			}
 			keep = keep || want
 		}
+
 		twin := kept[entry{d.Lineage, d.ID}]
 		if d.Keep != (keep || twin) {
 			return fmt.Errorf("oracle: should be kept: %v, and not: %s", keep || twin, describe(d))

@@ -74,6 +74,7 @@ func readStories(t *testing.T, file string) []*story {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var stories []*story
 	for i, line := range strings.Split(string(text), "\n") {
 		if line == "" || line[0] == '#' {
@@ -99,6 +100,7 @@ func (s *story) read(line string) (err error) {
 		s.now, err = readTime(at, s.policy.Location)
 		return err
 	}
+
 	fields := strings.Split(line, "|")
 	if len(fields) != 5 {
 		return fmt.Errorf("%d fields", len(fields))
@@ -106,6 +108,7 @@ func (s *story) read(line string) (err error) {
 	for i := range fields {
 		fields[i] = strings.TrimSpace(fields[i])
 	}
+
 	b := retention.Backup{ID: fields[1]}
 	if b.Started, err = readTime(fields[2], s.policy.Location); err != nil {
 		return err
@@ -113,6 +116,7 @@ func (s *story) read(line string) (err error) {
 	if err := readFacts(&b, strings.Fields(fields[3])); err != nil {
 		return err
 	}
+
 	s.backups = append(s.backups, b)
 	s.plan = append(s.plan, fields[0]+" | "+b.ID+" | "+facts(b)+" | "+fields[4])
 	return nil
