@@ -3,12 +3,14 @@ package storage_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/url"
 	"path"
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -54,9 +56,11 @@ func FuzzCheckKey(f *testing.F) {
 		if storage.CheckKey(key) != nil {
 			return
 		}
-		if path.Clean(key) != key || !fs.ValidPath(key) || strings.HasPrefix(key, ".") || strings.Contains(key, "/.") {
-			t.Errorf("%q is not a plain path", key)
+		expect.Equal(t, "cleaned key", path.Clean(key), key)
+		if !fs.ValidPath(key) {
+			t.Errorf("%q is accepted, but is not a valid path", key)
 		}
+		expect.Omits(t, "/"+key, "/.")
 		if (&url.URL{Path: "/" + key}).String() != "/"+key {
 			t.Errorf("%q has to be escaped", key)
 		}
@@ -72,9 +76,10 @@ func TestURLOfATenantsBucket(t *testing.T) {
 		{"s3://tenant:2024", "tenant:2024", ""},
 	} {
 		u, err := storage.ParseURL(c.url)
-		if err != nil || u.Host != c.host || u.Path != c.path || u.String() != c.url {
-			t.Errorf("%s is parsed as %v, %v", c.url, u, err)
-		}
+		expect.NoError(t, err)
+		expect.Equal(t, c.url+": host", u.Host, c.host)
+		expect.Equal(t, c.url+": path", u.Path, c.path)
+		expect.Equal(t, "printed URL", u.String(), c.url)
 	}
 }
 
@@ -122,8 +127,10 @@ func TestInvalidURLsAreUnavailable(t *testing.T) {
 		{"://" + secret, "store unavailable: store URL is malformed"},
 	} {
 		s, err := openers().Open(t.Context(), c.url, true)
-		if s != nil || !errors.Is(err, storage.ErrUnavailable) || err.Error() != c.want {
-			t.Errorf("open %s: %v, %v; want %s", c.url, s, err, c.want)
+		if s != nil {
+			t.Errorf("open %s: got the store %v, want none", c.url, s)
 		}
+		expect.ErrorIs(t, err, storage.ErrUnavailable)
+		expect.Equal(t, "open "+c.url, fmt.Sprint(err), c.want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/azblob"
@@ -107,9 +108,16 @@ func list(t testing.TB, s storage.Store) (keys []string, _ error) {
 func fails(t testing.TB, err, kind error, want string) {
 	t.Helper()
 	text := fmt.Sprintf("%v; hint: %s", err, fail.Hint(err))
-	if err == nil || kind != nil && !errors.Is(err, kind) || !strings.Contains(text, want) || strings.Contains(text, "hunter2") || strings.Contains(text, "\n") {
-		t.Errorf("the error is %s\nwant %v with %q", text, kind, want)
+	if err == nil {
+		t.Errorf("got no error, want %v with %q", kind, want)
+		return
 	}
+
+	if kind != nil {
+		expect.ErrorIs(t, err, kind)
+	}
+	expect.Contains(t, text, want)
+	expect.Omits(t, text, "hunter2", "\n")
 }
 
 // setenv sets variables, given as NAME=VALUE, in place of the account key.

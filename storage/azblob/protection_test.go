@@ -12,6 +12,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"
@@ -82,8 +83,13 @@ func immutableBlobs(t *testing.T, server *azblobtest.Server) {
 	s := open(t, through.URL(prefix, "lock-mode=unlocked", "lock-for=9d"))
 	before, _ := s.(storage.Locker).Lock(t.Context(), "object")
 	err := s.(storage.LockExtender).ExtendLock(t.Context(), "object")
-	if after, _ := s.(storage.Locker).Lock(t.Context(), "object"); err != nil || after <= before || !strings.HasSuffix(after, "(locked)") {
-		t.Errorf("extended %s to %s: %v", before, after, err)
+	expect.ErrorIs(t, err, nil)
+	after, _ := s.(storage.Locker).Lock(t.Context(), "object")
+	if after <= before {
+		t.Errorf("got the lock %s, want one that ends later than %s", after, before)
+	}
+	if !strings.HasSuffix(after, "(locked)") {
+		t.Errorf("got the lock %s, want the mode to stay locked", after)
 	}
 
 	s = open(t, through.URL(newPrefix()))

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/azblob"
 )
@@ -26,9 +27,12 @@ func TestSettings(t *testing.T) {
 		{"azblob://backups?account=ours&endpoint=http://azurite:10000/ours",
 			"azblob://backups?account=ours&endpoint=http://azurite:10000/ours", "azblob://backups?endpoint=http://azurite:10000/ours"},
 	} {
-		if short, place, err := parse(t, c.url); short != c.short || place != c.place || err != nil {
-			t.Errorf("%s is %s at %s, %v; want %s at %s", c.url, short, place, err, c.short, c.place)
+		short, place, err := parse(t, c.url)
+		if err != nil {
+			t.Errorf("%s: %v", c.url, err)
 		}
+		expect.Equal(t, c.url+": short URL", short, c.short)
+		expect.Equal(t, c.url+": place", place, c.place)
 	}
 }
 

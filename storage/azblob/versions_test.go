@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot/hidden"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/azblob"
@@ -141,7 +142,10 @@ func TestDeleteRemovesSnapshotsAndRealDirectories(t *testing.T) {
 			w.WriteHeader(http.StatusAccepted)
 		}
 	}), "")
-	if err := s.Delete(t.Context(), "top/used/dir/blob"); err != nil || len(deletes) != 2 || <-deletes != "blob:include" || <-deletes != "dir:" {
-		t.Errorf("other deletions, %v", err)
+	expect.NoError(t, s.Delete(t.Context(), "top/used/dir/blob"))
+	if len(deletes) != 2 {
+		t.Fatalf("got %d deletions, want 2", len(deletes))
 	}
+	expect.Equal(t, "first deletion", <-deletes, "blob:include")
+	expect.Equal(t, "second deletion", <-deletes, "dir:")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -19,8 +20,9 @@ func TestNowIsTheTimeOfTheFileSystem(t *testing.T) {
 	var clock storage.Clock = s
 	before := time.Now().Add(-time.Second)
 	now, err := clock.Now(t.Context())
-	if err != nil || now.Before(before) || now.After(time.Now().Add(time.Second)) {
-		t.Errorf("it is %v (%v), want about %v", now, err, before)
+	expect.NoError(t, err)
+	if after := time.Now().Add(time.Second); now.Before(before) || now.After(after) {
+		t.Errorf("got the time %v, want one between %v and %v", now, before, after)
 	}
 	if left := entries(t, s); len(left) > 0 {
 		t.Errorf("files left: %q", left)
@@ -48,9 +50,11 @@ func TestNowWritesBelowTheProbePrefix(t *testing.T) {
 // Now writes a file to the store, so that it fails on a full disk.
 func TestNowOnAFullDisk(t *testing.T) {
 	s, _ := failing(t, 1, syscall.ENOSPC)
-	if now, err := s.Now(t.Context()); !errors.Is(err, storage.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) || fail.Hint(err) == "" || !now.IsZero() {
-		t.Errorf("full disk: %v, %v", now, err)
-	}
+	now, err := s.Now(t.Context())
+	expect.ErrorIs(t, err, storage.ErrUnavailable)
+	expect.ErrorIs(t, err, syscall.ENOSPC)
+	expect.Equal(t, "has a hint", fail.Hint(err) != "", true)
+	expect.Equal(t, "time", now, time.Time{})
 	if left := entries(t, s); len(left) > 0 {
 		t.Errorf("files left: %q", left)
 	}

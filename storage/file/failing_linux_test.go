@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -52,9 +53,11 @@ func TestFileSystemWithoutExclusiveNames(t *testing.T) {
 		t.Errorf("put: %v; want %v", err, storage.ErrUnavailable)
 	}
 	for _, answer := range []error{syscall.EPERM, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP} {
-		if err := commitError(answer); !errors.Is(err, storage.ErrUnavailable) || !errors.Is(err, answer) ||
-			!strings.Contains(fail.Hint(err), "another") {
-			t.Errorf("%v, hint %q; want a hint to use another file system", err, fail.Hint(err))
+		err := commitError(answer)
+		expect.ErrorIs(t, err, storage.ErrUnavailable)
+		expect.ErrorIs(t, err, answer)
+		if hint := fail.Hint(err); !strings.Contains(hint, "another") {
+			t.Errorf("%v: got the hint %q, want one to use another file system", err, hint)
 		}
 	}
 	if left := entries(t, s); !slices.Equal(left, nil) {

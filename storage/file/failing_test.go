@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -50,9 +51,11 @@ func TestVisibleObjectsAreDurable(t *testing.T) {
 		for _, fault := range []error{syscall.EIO, syscall.ENOSPC} {
 			s, _ := failing(t, nth+1, fault)
 			err := s.Put(t.Context(), key, strings.NewReader("content"))
-			if !errors.Is(err, fault) || !errors.Is(err, storage.ErrUnavailable) || errors.Is(fault, syscall.ENOSPC) != (fail.Hint(err) != "") {
-				t.Errorf("sync %d fails: %v, hint %q; want %v", nth+1, err, fail.Hint(err), fault)
+			what := fmt.Sprintf("sync %d fails with %v", nth+1, fault)
+			if !errors.Is(err, fault) || !errors.Is(err, storage.ErrUnavailable) {
+				t.Errorf("%s: got the error %v, want that fault and %v", what, err, storage.ErrUnavailable)
 			}
+			expect.Equal(t, what+": has a hint", fail.Hint(err) != "", errors.Is(fault, syscall.ENOSPC))
 			if left := entries(t, s); len(left) > 0 {
 				t.Errorf("sync %d fails: files left: %q", nth+1, left)
 			}
@@ -223,9 +226,9 @@ func (make overtaken) Read([]byte) (int, error) {
 func TestDirectoryTakesTheNameDuringAPut(t *testing.T) {
 	s, _ := failing(t, 0, nil)
 	err := s.Put(t.Context(), "object", overtaken(func(name string) error { return s.root.Mkdir(name, dirMode) }))
-	if !errors.Is(err, syscall.EISDIR) || !errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrExist) {
-		t.Errorf("put: %v; want %v", err, syscall.EISDIR)
-	}
+	expect.ErrorIs(t, err, syscall.EISDIR)
+	expect.ErrorIs(t, err, storage.ErrUnavailable)
+	expect.Equal(t, "matches ErrExist", errors.Is(err, storage.ErrExist), false)
 	if left := entries(t, s); !slices.Equal(left, []string{"object"}) {
 		t.Errorf("files left: %q, want only the directory", left)
 	}

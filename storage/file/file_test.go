@@ -3,6 +3,7 @@ package file_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/url"
@@ -16,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
 	"github.com/etcdha/etcdha/storage/storagetest"
@@ -140,9 +142,9 @@ func TestPutReportsWhatBlocksAKey(t *testing.T) {
 		"fifo/new":           "put fifo/new: store unavailable: fifo: not a directory",
 	} {
 		err := s.Put(t.Context(), key, strings.NewReader("content"))
-		if !errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrExist) || err.Error() != want {
-			t.Errorf("put: %v; want %s", err, want)
-		}
+		expect.ErrorIs(t, err, storage.ErrUnavailable)
+		expect.Equal(t, key+": matches ErrExist", errors.Is(err, storage.ErrExist), false)
+		expect.Equal(t, key+": error", fmt.Sprint(err), want)
 		if err := s.Delete(t.Context(), key); err != nil {
 			t.Errorf("delete: %v", err)
 		}

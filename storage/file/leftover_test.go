@@ -61,8 +61,11 @@ func TestKilledPutIsSwept(t *testing.T) {
 		t.Errorf("leftovers before the put: %v, want none", left)
 	}
 	left := leftovers(t, s, time.Now().Add(time.Minute))
-	if len(left) != 1 || !strings.HasPrefix(left[0].Name, "cluster/life/.") || left[0].Since.Before(start.Add(-time.Minute)) {
-		t.Fatalf("leftovers: %v, want the one of the put", left)
+	if len(left) != 1 || !strings.HasPrefix(left[0].Name, "cluster/life/.") {
+		t.Fatalf("got the leftovers %v, want only the temporary file in cluster/life", left)
+	}
+	if left[0].Since.Before(start.Add(-time.Minute)) {
+		t.Fatalf("got a leftover since %v, want one since about %v", left[0].Since, start)
 	}
 	put(t, s, "cluster/life/object", "of another try")
 	for range 2 { // the second time it is already removed

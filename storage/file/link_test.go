@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -39,9 +40,11 @@ func TestLinksAreNotFollowed(t *testing.T) {
 			err := s.Put(t.Context(), key, strings.NewReader("content"))
 			_, openErr := s.Open(t.Context(), key)
 			for what, err := range map[string]error{"put": err, "open": openErr, "delete": s.Delete(t.Context(), key)} {
-				if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "is a symbolic link") || fail.Hint(err) == "" {
-					t.Errorf("%s %s: %v; want an error about the link", what, key, err)
-				}
+				t.Run(what+" "+key, func(t *testing.T) {
+					expect.ErrorIs(t, err, storage.ErrUnavailable)
+					expect.Contains(t, err, "is a symbolic link")
+					expect.Equal(t, "has a hint", fail.Hint(err) != "", true)
+				})
 			}
 		}
 		if keys := list(t, s, link+"/"); len(keys) > 0 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
 )
@@ -56,8 +57,12 @@ func TestOpenNeedsADirectory(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := openURL(t, filepath.Join(dir, c.path), c.create)
-			if s != nil || !errors.Is(err, storage.ErrUnavailable) || c.want != nil && !errors.Is(err, c.want) {
-				t.Errorf("open: %v, %v; want %v", s, err, storage.ErrUnavailable)
+			if s != nil {
+				t.Errorf("got the store %v, want none", s)
+			}
+			expect.ErrorIs(t, err, storage.ErrUnavailable)
+			if c.want != nil {
+				expect.ErrorIs(t, err, c.want)
 			}
 		})
 	}

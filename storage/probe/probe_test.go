@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/url"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
@@ -119,8 +121,12 @@ func TestStoreFailsDuringTheRemoval(t *testing.T) {
 	s.On(storagetest.Delete, 0, storagetest.Fail(storage.ErrUnavailable))
 	s.On(storagetest.Open, 7, storagetest.Fail(storage.ErrUnavailable)) // after five round trips and a race
 	found, err := run(t, s)
-	if _, ended := found["removal"]; ended || !errors.Is(err, storage.ErrUnavailable) || !strings.HasPrefix(err.Error(), "removal: ") {
-		t.Errorf("found %v, error %v; want an early end", found, err)
+	if result, ended := found["removal"]; ended {
+		t.Errorf("got the result %q for the removal, want none", result)
+	}
+	expect.ErrorIs(t, err, storage.ErrUnavailable)
+	if !strings.HasPrefix(fmt.Sprint(err), "removal: ") {
+		t.Errorf(`got the error %v, want one that begins with "removal: "`, err)
 	}
 }
 
@@ -152,9 +158,9 @@ func TestStoreThatLocksObjects(t *testing.T) {
 	s := storagetest.NewFaulty(openDir(t))
 	s.On(storagetest.Delete, 0, storagetest.Fail(storage.ErrLocked))
 	found, err := run(t, locked{s})
-	if err != nil || found["removal"] != "ok" || found["object lock"] != "ok" {
-		t.Errorf("%v, error %v", found, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "removal", found["removal"], "ok")
+	expect.Equal(t, "object lock", found["object lock"], "ok")
 	want := "not asked for: skipped, because objects are locked (until 2030), so 32 MiB of test data would stay in the store"
 	if found["throughput"] != want {
 		t.Errorf("throughput: %q; want %q", found["throughput"], want)

@@ -2,11 +2,13 @@ package s3_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -46,8 +48,9 @@ func TestOnlyLargeBackupsGetAColdClass(t *testing.T) {
 	}
 	for class, accepted := range map[string]bool{"STANDARD_IA": true, "GLACIER_IR": false} {
 		found := open(t, proxy.URL(bucket, newPrefix(), "storage-class="+class)).(storage.Prober).Probe(t.Context(), "check")
-		if f := found[len(found)-1]; f.Name != "storage class" || !f.Asked || accepted != (f.Err == nil) {
-			t.Errorf("probe of %s: %+v", class, f)
-		}
+		last := found[len(found)-1]
+		expect.Equal(t, class+": last finding", last.Name, "storage class")
+		expect.Equal(t, class+": requested", last.Asked, true)
+		expect.Equal(t, fmt.Sprintf("%s: accepted (%v)", class, last.Err), last.Err == nil, accepted)
 	}
 }

@@ -1,7 +1,7 @@
 package s3_test
 
 import (
-	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -43,8 +43,8 @@ func TestGivenCredentials(t *testing.T) {
 			if (err == nil) != c.works {
 				t.Errorf("list: %v", err)
 			}
-			if err != nil && (strings.Contains(err.Error(), wrong[1]) || strings.Contains(err.Error(), right[1])) {
-				t.Errorf("the error contains the key: %v", err)
+			if err != nil {
+				expect.Omits(t, err, wrong[1], right[1])
 			}
 		})
 	}
@@ -61,9 +61,8 @@ func TestNoCredentials(t *testing.T) {
 	}
 	for _, err = range store.List(t.Context(), "production/") {
 	}
-	if err == nil || err.Error() != "store unavailable: no AWS credentials were found" || !errors.Is(err, storage.ErrUnavailable) {
-		t.Errorf("list: %v", err)
-	}
+	expect.ErrorIs(t, err, storage.ErrUnavailable)
+	expect.Equal(t, "error", fmt.Sprint(err), "store unavailable: no AWS credentials were found")
 	if !strings.HasPrefix(fail.Hint(err), "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") {
 		t.Errorf("hint: %s", fail.Hint(err))
 	}

@@ -63,8 +63,14 @@ func TestAnAppendedObjectIsNeverTakenBack(t *testing.T) {
 		proxy.Plan(s3test.Fault{Kind: s3test.SlowDown, Times: -1, Match: s3test.Matching(http.MethodHead, "")})
 		unchecked := put("1")
 		proxy.Plan()
-		if second, again := put("2"), put("1"); unchecked == nil || second != nil || !errors.Is(again, storage.ErrExist) {
-			t.Errorf("%s: %v, then %v, then %v", dialect.Name, unchecked, second, again)
+		if unchecked == nil {
+			t.Errorf("%s: got no error while HEAD fails, want one", dialect.Name)
+		}
+		if err := put("2"); err != nil {
+			t.Errorf("%s: put a new key: got %v, want no error", dialect.Name, err)
+		}
+		if err := put("1"); !errors.Is(err, storage.ErrExist) {
+			t.Errorf("%s: put the first key again: got %v, want %v", dialect.Name, err, storage.ErrExist)
 		}
 	}
 }

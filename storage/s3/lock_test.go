@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -31,7 +32,10 @@ func TestLockedObjectsStay(t *testing.T) {
 		put(t, s, key, random(1, size))
 		until, ok := strings.CutPrefix(lock(t, s, key), "GOVERNANCE until ")
 		at, err := time.Parse(time.RFC3339, until)
-		if in := at.Sub(before); !ok || err != nil || in < 30*24*time.Hour || in > 30*24*time.Hour+time.Minute {
+		if !ok || err != nil {
+			t.Fatalf("%s: got the lock %q, want GOVERNANCE until a time", key, until)
+		}
+		if in := at.Sub(before); in < 30*24*time.Hour || in > 30*24*time.Hour+time.Minute {
 			t.Errorf("%s is locked until %q; want 30 days from %v", key, until, before)
 		}
 		if err := s.Delete(t.Context(), key); !errors.Is(err, storage.ErrLocked) || !strings.Contains(err.Error(), "GOVERNANCE until") {
@@ -138,9 +142,7 @@ func TestLockInABucketWithoutObjectLock(t *testing.T) {
 	server := startServer(t)
 	s := open(t, server.URL(bucket, newPrefix(), "lock-mode=COMPLIANCE", "lock-for=1d"))
 	err := s.Put(t.Context(), "object", strings.NewReader("content"))
-	if err == nil || !strings.Contains(err.Error(), "requested lock-mode=COMPLIANCE until") || !strings.Contains(err.Error(), "did not lock the object") {
-		t.Errorf("put: %v", err)
-	}
+	expect.Contains(t, err, "requested lock-mode=COMPLIANCE until", "did not lock the object")
 	absent(t, s, "object")
 }
 

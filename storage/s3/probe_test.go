@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -19,8 +20,11 @@ func probed(t *testing.T, s storage.Store) map[string]storage.Finding {
 	t.Helper()
 	found := make(map[string]storage.Finding)
 	for _, f := range s.(storage.Prober).Probe(t.Context(), "check/own") {
-		if _, twice := found[f.Name]; twice || f.Detail == "" && f.Err == nil {
-			t.Errorf("finding %+v", f)
+		if _, twice := found[f.Name]; twice {
+			t.Errorf("got the finding %q twice, want it once", f.Name)
+		}
+		if f.Detail == "" && f.Err == nil {
+			t.Errorf("got the finding %+v, want a detail or an error in it", f)
 		}
 		found[f.Name] = f
 	}
@@ -38,8 +42,11 @@ func finds(t *testing.T, f storage.Finding, asked bool, complaint string) {
 	if f.Err != nil {
 		is = f.Err.Error()
 	}
-	if f.Asked != asked || (is == "") != (complaint == "") || !strings.Contains(is, complaint) {
-		t.Errorf("%s: %+v; want the complaint %q, requested: %v", f.Name, f, complaint, asked)
+	expect.Equal(t, f.Name+": requested", f.Asked, asked)
+	if complaint == "" {
+		expect.Equal(t, f.Name+": complaint", is, "")
+	} else if !strings.Contains(is, complaint) {
+		t.Errorf("%s: got the complaint %q, want %q", f.Name, is, complaint)
 	}
 }
 

@@ -1,11 +1,11 @@
 package s3_test
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -38,8 +38,9 @@ func TestAnswersToARange(t *testing.T) {
 		})
 		part := make([]byte, 100)
 		err := store.(storage.Ranger).ReadRange(t.Context(), "object", part, 100)
-		if (err == nil) != c.ok || c.ok && !bytes.Equal(part, content[100:200]) {
-			t.Errorf("%s: %v", c.name, err)
+		expect.Equal(t, fmt.Sprintf("%s: succeeds (%v)", c.name, err), err == nil, c.ok)
+		if c.ok {
+			expect.Equal(t, c.name+": content", part, content[100:200])
 		}
 	}
 }

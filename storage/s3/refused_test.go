@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -59,8 +60,11 @@ func TestUnusableStores(t *testing.T) {
 					continue
 				}
 				unavailable(t, err, !slices.Contains(passing, c.name))
-				if what != "delete" && (!strings.Contains(err.Error(), c.complaint) || !strings.Contains(fail.Hint(err), c.hint)) {
-					t.Errorf("%s: %v (hint %q); want %q (hint %q)", what, err, fail.Hint(err), c.complaint, c.hint)
+				if what != "delete" {
+					t.Run(what, func(t *testing.T) {
+						expect.Contains(t, err, c.complaint)
+						expect.Contains(t, fail.Hint(err), c.hint)
+					})
 				}
 				for _, secret := range []string{"thewrongsecret", server.SecretKey, server.AccessKey} {
 					if strings.Contains(err.Error()+fail.Hint(err), secret) {
@@ -78,10 +82,9 @@ func TestAProxyThatChangesTheHost(t *testing.T) {
 	proxy := server.NewProxy(t)
 	proxy.Speak(s3test.Dialect{Hear: func(r *http.Request) (int, string) { r.Host = "s3.internal"; return 0, "" }})
 	err := listError(t, open(t, proxy.URL(bucket, newPrefix())))
-	if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") ||
-		!strings.Contains(fail.Hint(err), "preserve the Host header") {
-		t.Errorf("list: %v (hint %q)", err, fail.Hint(err))
-	}
+	expect.ErrorIs(t, err, storage.ErrUnavailable)
+	expect.Contains(t, err, "SignatureDoesNotMatch")
+	expect.Contains(t, fail.Hint(err), "preserve the Host header")
 }
 
 func listError(t *testing.T, s storage.Store) error {

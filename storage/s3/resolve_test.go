@@ -25,9 +25,9 @@ func TestAProfileIsResolvedForOtherHosts(t *testing.T) {
 
 	resolved, secrets, err := resolve(t.Context(), &url.URL{Scheme: "s3", Host: "backups", RawQuery: "profile=ops"})
 	expect.Contains(t, resolved, "region=eu-west-3", "endpoint=http://127.0.0.1:1")
-	if err != nil || secrets[secretKey] != "word" || strings.Contains(resolved, "profile") {
-		t.Errorf("%s, %v, %v", resolved, secrets, err)
-	}
+	expect.NoError(t, err)
+	expect.Omits(t, resolved, "profile")
+	expect.Equal(t, "secret key", secrets[secretKey], "word")
 	if _, secrets, err := resolve(t.Context(), &url.URL{Scheme: "s3", Host: "backups"}); secrets != nil || err != nil {
 		t.Errorf("without a profile: %v, %v", secrets, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -70,10 +71,9 @@ func TestResponsesThatAreNotFromS3(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := answering(t, c.handler)
 			err := listError(t, s)
-			if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "the response is not from an S3 server") ||
-				!strings.Contains(err.Error(), c.complaint) || !strings.Contains(fail.Hint(err), "a proxy or a login page") {
-				t.Errorf("list: %v (hint %q); want %q", err, fail.Hint(err), c.complaint)
-			}
+			expect.ErrorIs(t, err, storage.ErrUnavailable)
+			expect.Contains(t, err, "the response is not from an S3 server", c.complaint)
+			expect.Contains(t, fail.Hint(err), "a proxy or a login page")
 			if strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("the error of list contains a secret: %v", err)
 			}
@@ -137,10 +137,10 @@ func TestEndlessResponses(t *testing.T) {
 				}
 			}
 		})
-		if err := listError(t, s); !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(),
-			"response is too long") || fail.Hint(err) == "" {
-			t.Errorf("list: %v; want %v", err, storage.ErrUnavailable)
-		}
+		err := listError(t, s)
+		expect.ErrorIs(t, err, storage.ErrUnavailable)
+		expect.Contains(t, err, "response is too long")
+		expect.Equal(t, "has a hint", fail.Hint(err) != "", true)
 		if n := sent.Load(); n > 64<<20 { // includes the buffers of two sockets, which nobody reads
 			t.Errorf("%d MiB of the response were sent", n>>20)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3"
 )
@@ -131,8 +132,11 @@ var invalid = []struct{ url, complaint string }{
 func TestInvalidSettings(t *testing.T) {
 	for _, c := range invalid {
 		is, err := s3.Parse(parseURL(t, c.url))
-		if !errors.Is(err, fail.ErrUsage) || is != (s3.Settings{}) || !strings.Contains(err.Error(), c.complaint) {
-			t.Errorf("%s: %+v, %v; want %q", c.url, is, err, c.complaint)
+		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), c.complaint) {
+			t.Errorf("%s: got the error %v, want a usage error with %q", c.url, err, c.complaint)
+		}
+		if is != (s3.Settings{}) {
+			t.Errorf("%s: got the settings %+v, want none", c.url, is)
 		}
 		if err != nil && strings.Contains(err.Error()+fail.Hint(err), "hunter2") {
 			t.Errorf("%s: the error contains a secret: %v", c.url, err)
@@ -177,9 +181,9 @@ func FuzzSettings(f *testing.F) {
 // Flags and environment variables are generated from this table.
 func TestParams(t *testing.T) {
 	for _, p := range s3.Params {
-		if p.Usage == "" || strings.ToLower(p.Name) != p.Name || strings.ContainsAny(p.Name, "_ =") {
-			t.Errorf("setting %+v", p.Name)
-		}
+		expect.Equal(t, p.Name+": has a usage text", p.Usage != "", true)
+		expect.Equal(t, "name", p.Name, strings.ToLower(p.Name))
+		expect.Omits(t, p.Name, "_", " ", "=")
 	}
 }
 

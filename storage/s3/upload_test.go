@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -93,8 +94,9 @@ func TestLeftoversAreSwept(t *testing.T) {
 			t.Fatalf("before %v: %v, %v; want %d", before, found, err, want)
 		}
 		for _, l := range found {
-			if l.Name != "killed" || l.Since.After(time.Now().Add(time.Minute)) || l.Since.Before(time.Now().Add(-time.Minute)) {
-				t.Errorf("leftover: %v", l)
+			expect.Equal(t, "name of the leftover", l.Name, "killed")
+			if age := time.Since(l.Since); age.Abs() > time.Minute {
+				t.Errorf("got a leftover of age %v, want at most a minute", age)
 			}
 			if err := errors.Join(l.Remove(t.Context()), l.Remove(t.Context())); err != nil { // two sweeps may run at the same time
 				t.Errorf("remove: %v", err)

@@ -28,8 +28,12 @@ func (s sealer) refused(t *testing.T, damaged, stored, plain []byte) error {
 	o := s.open(t, bytes.NewReader(damaged))
 	is, err := io.ReadAll(o)
 	f := s.options.Format()
-	if err != nil && !errors.Is(err, seal.ErrDamaged) && (!f.Encrypted || !errors.Is(err, seal.ErrNoIdentity)) {
-		t.Errorf("read: %v; want %v", err, seal.ErrDamaged)
+	wantErr := seal.ErrDamaged
+	if f.Encrypted && errors.Is(err, seal.ErrNoIdentity) {
+		wantErr = seal.ErrNoIdentity // a damaged header can look like that of another recipient
+	}
+	if err != nil {
+		expect.ErrorIs(t, err, wantErr)
 	}
 	want := plain
 	if f == (seal.Format{Compression: seal.None}) {
@@ -38,8 +42,11 @@ func (s sealer) refused(t *testing.T, damaged, stored, plain []byte) error {
 	if err == nil && !bytes.Equal(is, want) {
 		t.Errorf("read without an error: %q", is)
 	}
-	if is, sumErr := o.Sum(); sumErr != nil || is != sumOf(damaged) || is == sumOf(stored) {
-		t.Errorf("sum: %+v, %v; want %+v, which differs from that of the original", is, sumErr, sumOf(damaged))
+	sum, sumErr := o.Sum()
+	expect.ErrorIs(t, sumErr, nil)
+	expect.Equal(t, "sum", sum, sumOf(damaged))
+	if sum == sumOf(stored) {
+		t.Errorf("got the sum %+v of the original, want another", sum)
 	}
 	return err
 }
@@ -180,8 +187,10 @@ func TestTrailingBytesAreRefused(t *testing.T) {
 		twice := slices.Concat(stored, stored)
 		o := s.open(t, bytes.NewReader(twice))
 		is, err := io.ReadAll(o)
-		if f.Encrypted != errors.Is(err, seal.ErrDamaged) || !f.Encrypted && (err != nil || !bytes.Equal(is, slices.Concat(plain, plain))) {
-			t.Errorf("twice the object: %d bytes, %v", len(is), err)
+		if f.Encrypted {
+			expect.ErrorIs(t, err, seal.ErrDamaged)
+		} else if err != nil || !bytes.Equal(is, slices.Concat(plain, plain)) {
+			t.Errorf("twice the object: got %d bytes, %v; want the %d plain bytes twice", len(is), err, len(plain))
 		}
 		if is, err := o.Sum(); err != nil || is != sumOf(twice) {
 			t.Errorf("sum of two objects is %+v, %v; want %+v", is, err, sumOf(twice))
@@ -280,8 +289,11 @@ func TestMemoryOfABombIsBounded(t *testing.T) {
 	for name, stored := range map[string][]byte{"many frames": frames, "one frame": oneFrame} {
 		var n int64
 		got := allocated(func() { n, err = io.Copy(io.Discard, s.open(t, bytes.NewReader(stored))) })
-		if got > 32<<20 || err == nil && n != size {
-			t.Errorf("%s: %d bytes expand to %d, %v, with %d KiB allocated", name, len(stored), n, err, got>>10)
+		if got > 32<<20 {
+			t.Errorf("%s: %d stored bytes allocate %d KiB, want at most 32 MiB", name, len(stored), got>>10)
+		}
+		if err == nil && n != size {
+			t.Errorf("%s: read %d bytes without an error, want %d", name, n, size)
 		}
 	}
 }

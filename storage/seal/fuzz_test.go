@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/etcdha/etcdha/storage/seal"
@@ -45,8 +46,9 @@ func FuzzOpen(f *testing.F) {
 		if got := allocated(func() { n, err = io.CopyN(io.Discard, o, 64<<20) }); got > 48<<20 {
 			t.Errorf("%d bytes allocate %d KiB for %d plain bytes", len(stored), got>>10, n)
 		}
-		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, seal.ErrDamaged) && !errors.Is(err, seal.ErrNoIdentity) {
-			t.Errorf("read: %v", err)
+		allowed := []error{nil, io.EOF, seal.ErrDamaged, seal.ErrNoIdentity}
+		if !slices.ContainsFunc(allowed, func(target error) bool { return errors.Is(err, target) }) {
+			t.Errorf("read: got %v, want one of %v", err, allowed)
 		}
 		if is, err := o.Sum(); err != nil || is != sumOf(stored) {
 			t.Errorf("sum is %+v, %v; want %+v", is, err, sumOf(stored))

@@ -24,9 +24,18 @@ import (
 
 func wantNoIdentity(t *testing.T, err error) {
 	t.Helper()
-	if !errors.Is(err, seal.ErrNoIdentity) || errors.Is(err, seal.ErrDamaged) || !strings.Contains(err.Error(), "encrypted") {
-		t.Errorf("error %v; want %v", err, seal.ErrNoIdentity)
+	expect.ErrorIs(t, err, seal.ErrNoIdentity)
+	expect.Equal(t, "matches ErrDamaged", errors.Is(err, seal.ErrDamaged), false)
+	expect.Contains(t, err, "encrypted")
+}
+
+// wantKeyFileError checks that err blames the key file, and not the stored object or a missing identity.
+func wantKeyFileError(t *testing.T, err error, file, want string) {
+	t.Helper()
+	if errors.Is(err, seal.ErrDamaged) || errors.Is(err, seal.ErrNoIdentity) {
+		t.Errorf("got the error %v, want neither ErrDamaged nor ErrNoIdentity", err)
 	}
+	expect.Contains(t, err, file, want)
 }
 
 // A host that only takes backups has no identity. It can still verify the stored bytes.
@@ -205,11 +214,13 @@ func TestWrongPassphraseIsNotDamage(t *testing.T) {
 			ids := new(seal.Identities)
 			expect.NoError(t, ids.AddFile(l.file, c.ask.passphrase))
 			_, err := with(t, stored, ids)
-			if err == nil || errors.Is(err, seal.ErrDamaged) || errors.Is(err, seal.ErrNoIdentity) || !errors.Is(err, c.ask.err) && c.ask.err != nil {
-				t.Errorf("%s, %s: %v", kind, name, err)
-			} else if text := err.Error(); !strings.Contains(text, c.want) || !strings.Contains(text, l.file) || strings.Contains(text, "battery") {
-				t.Errorf("%s, %s: %v; want %q, and the name of the file", kind, name, err, c.want)
-			}
+			t.Run(kind+", "+name, func(t *testing.T) {
+				wantKeyFileError(t, err, l.file, c.want)
+				expect.Omits(t, err, "battery")
+				if c.ask.err != nil {
+					expect.ErrorIs(t, err, c.ask.err)
+				}
+			})
 			if name != "wrong" {
 				continue
 			}
@@ -304,8 +315,6 @@ func TestInvalidEncryptedIdentityFiles(t *testing.T) {
 		file := keyFile(t, c.content)
 		expect.NoError(t, ids.AddFile(file, (&person{answer: "correct horse"}).passphrase))
 		_, err := with(t, to(t, recipients(t, pair.recipient)), ids)
-		if err == nil || errors.Is(err, seal.ErrDamaged) || errors.Is(err, seal.ErrNoIdentity) || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), file) {
-			t.Errorf("%s: %v; want %q, and the name of the file", name, err, c.want)
-		}
+		t.Run(name, func(t *testing.T) { wantKeyFileError(t, err, file, c.want) })
 	}
 }

@@ -125,9 +125,7 @@ func TestInvalidRecipientsFiles(t *testing.T) {
 		strings.Repeat("#", 1<<20): "too large for a key file",
 	} {
 		name := keyFile(t, content)
-		if err := new(seal.Recipients).AddFile(name); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), name) {
-			t.Errorf("%.50q: %v; want %q, and the name of the file", content, err, want)
-		}
+		expect.Contains(t, new(seal.Recipients).AddFile(name), want, name)
 	}
 	if err := new(seal.Recipients).AddFile("/no/such/file"); err == nil || !strings.Contains(err.Error(), "/no/such/file") {
 		t.Errorf("missing file: %v", err)
@@ -144,9 +142,10 @@ func TestPostQuantumRecipientsAreNotMixed(t *testing.T) {
 		}
 		for _, order := range [][]string{{hybrid, pair.recipient}, {pair.recipient, hybrid}} {
 			r := recipients(t, order[0])
-			if err := r.Add(order[1]); err == nil || !strings.Contains(err.Error(), "cannot be mixed") || r.Len() != 1 {
-				t.Errorf("%s and post-quantum: %v, %d recipients", kind, err, r.Len())
+			if err := r.Add(order[1]); err == nil || !strings.Contains(err.Error(), "cannot be mixed") {
+				t.Errorf("%s and post-quantum: got the error %v, want one that they cannot be mixed", kind, err)
 			}
+			expect.Equal(t, kind+" and post-quantum: recipients", r.Len(), 1)
 		}
 	}
 	other, err := age.GenerateHybridIdentity()

@@ -16,6 +16,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -209,8 +210,9 @@ func TestLevels(t *testing.T) {
 		}
 		sizes[level] = len(stored)
 	}
-	if sizes[0] != sizes[1] || sizes[22] >= sizes[7] || sizes[7] >= sizes[1] {
-		t.Errorf("sizes by level are %v; want those of 0 and 1 the same, 7 less, 22 least", sizes)
+	expect.Equal(t, "size at level 0, which means level 1", sizes[0], sizes[1])
+	if sizes[7] >= sizes[1] || sizes[22] >= sizes[7] {
+		t.Errorf("got the sizes by level %v, want them to shrink from level 1 to 7 to 22", sizes)
 	}
 }
 
@@ -278,8 +280,11 @@ func TestMaxSizeIsAnUpperBound(t *testing.T) {
 				}
 				is, err := io.Copy(io.Discard, r)
 				sized := storage.Sized(r)
-				if bound := sized.MaxSize(); err != nil || is > bound || bound > is+is/1000+21*4096+1024 {
-					t.Errorf("db%s of %d random bytes takes %d, %v; the bound is %d", name, n, is, err, bound)
+				if err != nil {
+					t.Errorf("db%s of %d random bytes: %v", name, n, err)
+				}
+				if bound, loosest := sized.MaxSize(), is+is/1000+21*4096+1024; bound < is || bound > loosest {
+					t.Errorf("db%s of %d random bytes: got the bound %d, want %d to %d", name, n, bound, is, loosest)
 				}
 				r.Close()
 				if s.options.Compression == seal.None {

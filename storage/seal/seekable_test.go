@@ -3,6 +3,7 @@ package seal_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	seekable "github.com/SaveTheRbtz/zstd-seekable-format-go/pkg"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -36,17 +38,21 @@ func TestAnyDecoderOpensIt(t *testing.T) {
 			t.Errorf("%s: decoded %d bytes, %v; want the %d original bytes", name, len(is), err, len(plain))
 		}
 		table := seekTable(t, stored)
-		if frames := int64(len(plain)+1<<20-1) >> 20; table.NumFrames() != frames || table.Size() != uint64(len(plain)) || !table.HasChecksums() {
-			t.Errorf("%s: the seek table has %d frames of %d bytes; want %d of %d, with checksums", name, table.NumFrames(), table.Size(), frames, len(plain))
-		}
+		expect.Equal(t, name+": frames in the seek table", table.NumFrames(), int64(len(plain)+1<<20-1)>>20)
+		expect.Equal(t, name+": size in the seek table", table.Size(), uint64(len(plain)))
+		expect.Equal(t, name+": the seek table has checksums", table.HasChecksums(), true)
 		for i := range table.NumFrames() {
 			frame, _ := table.EntryByID(i)
 			var header zstd.Header
 			if err := header.Decode(stored[frame.CompressedOffset:]); err != nil {
 				t.Fatal(err)
 			}
-			if !header.HasCheckSum || header.Skippable || header.DictionaryID != 0 || header.WindowSize > 8<<20 {
-				t.Errorf("%s: frame %d is %+v; want a checksum, no dictionary, and a window of at most 8 MiB", name, i, header)
+			what := fmt.Sprintf("%s, frame %d", name, i)
+			expect.Equal(t, what+": has a checksum", header.HasCheckSum, true)
+			expect.Equal(t, what+": is skippable", header.Skippable, false)
+			expect.Equal(t, what+": dictionary", header.DictionaryID, 0)
+			if header.WindowSize > 8<<20 {
+				t.Errorf("%s: got a window of %d bytes, want at most 8 MiB", what, header.WindowSize)
 			}
 		}
 	}
@@ -123,9 +129,11 @@ func TestReadAt(t *testing.T) {
 		defer r.Close()
 		for _, off := range []int64{0, 1<<20 - 5, 3<<20 + 7, int64(len(plain)) - 10} {
 			got := make([]byte, 10)
-			if n, err := r.ReadAt(got, off); n != len(got) || err != nil || !bytes.Equal(got, plain[off:off+10]) {
-				t.Errorf("10 bytes at %d: %x, %v", off, got, err)
+			n, err := r.ReadAt(got, off)
+			if err != nil {
+				t.Errorf("read at %d: %v", off, err)
 			}
+			expect.Equal(t, fmt.Sprintf("bytes at %d", off), got[:n], plain[off:off+10])
 		}
 		from, to := r.Stored(3)
 		changed := bytes.Clone(stored)

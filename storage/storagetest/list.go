@@ -74,8 +74,10 @@ func listModified(t testing.TB, s storage.Store) {
 	after := time.Now().Add(skew)
 	n := 0
 	for o, err := range s.List(t.Context(), "") {
-		if err != nil || o.Modified.Before(before) || o.Modified.After(after) {
-			t.Errorf("%s was put at %v, %v; want between %v and %v", o.Key, o.Modified, err, before, after)
+		if err != nil {
+			t.Errorf("list: %v", err)
+		} else if o.Modified.Before(before) || o.Modified.After(after) {
+			t.Errorf("%s was put at %v; want between %v and %v", o.Key, o.Modified, before, after)
 		}
 		n++
 	}
@@ -113,9 +115,12 @@ func listPages(t testing.TB, s storage.Store) {
 			}
 		}
 		listed := list(t, s, prefix)
-		for i := range max(len(listed), len(want)) {
-			if i >= len(listed) || i >= len(want) || listed[i] != want[i] {
-				t.Errorf("list %q: %d objects, want %d; the first difference is at %d", prefix, len(listed), len(want), i)
+		if len(listed) != len(want) {
+			t.Errorf("list %q: got %d objects, want %d", prefix, len(listed), len(want))
+		}
+		for i := range min(len(listed), len(want)) {
+			if listed[i] != want[i] {
+				t.Errorf("list %q: object %d is %v, want %v", prefix, i, listed[i], want[i])
 				break
 			}
 		}

@@ -54,7 +54,11 @@ func cancelledRead(t testing.TB, s storage.Store) {
 	}
 	cancel()
 	n, err := io.Copy(io.Discard, r)
-	if n += 1000; err == nil && n != size || err != nil && !errors.Is(err, context.Canceled) {
-		t.Errorf("cancelled while it is read it ends after %d of %d bytes with %v", n, size, err)
+	n += 1000
+	if err == nil && n != size {
+		t.Errorf("read after cancel: got %d bytes and no error, want all %d bytes", n, size)
+	}
+	if err != nil && !errors.Is(err, context.Canceled) {
+		t.Errorf("read after cancel: got the error %v, want %v", err, context.Canceled)
 	}
 }

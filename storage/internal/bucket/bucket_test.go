@@ -12,8 +12,14 @@ import (
 func TestParts(t *testing.T) {
 	for _, maxSize := range []int64{0, 1, defaultPart - 1, defaultPart, 8 << 30, 40 << 30, 78 << 30} {
 		size, buffers := planParts(maxSize, 0)
-		if size < 5<<20 || size*maxParts < 2*maxSize || buffers < 2 {
-			t.Errorf("%d bytes: %d buffers of %d", maxSize, buffers, size)
+		if size < 5<<20 {
+			t.Errorf("%d bytes: got parts of %d bytes, want at least 5 MiB", maxSize, size)
+		}
+		if size*maxParts < 2*maxSize {
+			t.Errorf("%d bytes: all parts hold %d bytes, want at least twice the object", maxSize, size*maxParts)
+		}
+		if buffers < 2 {
+			t.Errorf("%d bytes: got %d buffers, want at least 2", maxSize, buffers)
 		}
 		if all := int64(buffers+1) * size; all > maxBuffers { // the first one needs twice its size while it grows
 			t.Errorf("%d bytes take buffers of %d bytes, want %d at most", maxSize, all, maxBuffers)

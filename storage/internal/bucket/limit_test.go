@@ -103,8 +103,14 @@ func TestCloseEndsTheWaitForATurn(t *testing.T) {
 func TestPartsUnderALimit(t *testing.T) {
 	for _, perSecond := range []int64{100 << 10, 256 << 10, 1 << 20, 3 << 20, 100 << 20, math.MaxInt64} {
 		size, buffers := planParts(8<<30, perSecond)
-		if seconds := size * int64(buffers) / perSecond; size < minPart || buffers < 1 || seconds >= 60 {
-			t.Errorf("at %d bytes a second, %d parts of %d bytes take %d s", perSecond, buffers, size, seconds)
+		if size < minPart {
+			t.Errorf("at %d bytes a second: got parts of %d bytes, want at least %d", perSecond, size, minPart)
+		}
+		if buffers < 1 {
+			t.Errorf("at %d bytes a second: got %d buffers, want at least 1", perSecond, buffers)
+		}
+		if seconds := size * int64(buffers) / perSecond; seconds >= 60 {
+			t.Errorf("at %d bytes a second: %d parts of %d bytes take %d s, want less than 60 s", perSecond, buffers, size, seconds)
 		}
 		if _, unlimited := planParts(8<<30, 0); perSecond >= 10<<20 && buffers != unlimited {
 			t.Errorf("at %d bytes a second, %d parts are sent at a time", perSecond, buffers)
