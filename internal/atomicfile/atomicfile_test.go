@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestCommitReplacesAtomically(t *testing.T) {
@@ -204,9 +205,11 @@ func TestNoDirectory(t *testing.T) {
 		file:                                  unix.ENOTDIR,
 	} {
 		f, err := atomicfile.Create(filepath.Join(dir, "snapshot.db"))
-		if f != nil || !errors.Is(err, want) || !strings.Contains(err.Error(), dir) {
-			t.Errorf("create in %s: %v; want %v and the name", dir, err, want)
+		if f != nil {
+			t.Errorf("create in %s: got a file, want none", dir)
 		}
+		expect.ErrorIs(t, err, want)
+		expect.Contains(t, err, dir)
 		if err := atomicfile.SyncDir(dir); dir != file && !errors.Is(err, want) {
 			t.Errorf("sync %s: %v; want %v", dir, err, want)
 		}

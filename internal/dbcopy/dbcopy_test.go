@@ -10,11 +10,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // snapshot returns random bytes of several pieces, with their digest as a trailer.
@@ -76,9 +76,11 @@ func TestWrittenAndCopied(t *testing.T) {
 				t.Errorf("digest %x, error %v", digest, err)
 			}
 			wantContent(t, f.Name(), data)
-			if len(reports) < 3 || !slices.Equal(sizes[1:], reports) || file.Missing() != 0 {
-				t.Errorf("sizes %d, reports %d, %d bytes missing", sizes, reports, file.Missing())
+			if len(reports) < 3 {
+				t.Fatalf("got the progress reports %d, want at least 3", reports)
 			}
+			expect.Equal(t, "progress reports", reports, sizes[1:])
+			expect.Equal(t, "missing bytes", file.Missing(), 0)
 		})
 	}
 }

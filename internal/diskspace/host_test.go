@@ -2,10 +2,13 @@ package diskspace
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestWhatIsLeftFree(t *testing.T) {
@@ -35,9 +38,14 @@ func TestWhatIsLeftFree(t *testing.T) {
 		d := c.host.describe(c.disk)
 		for p, kept := range map[Priority]int64{Routine: c.routine, Deferrable: c.deferrable, Urgent: 0} {
 			fits, exceeds := d.check(p, d.Free-kept), d.check(p, d.Free-kept+1)
-			if fits != nil || exceeds == nil || errors.Is(exceeds, ErrReserved) != (kept > 0) {
-				t.Errorf("%s, priority %d: %v; one more byte: %v", name, p, fits, exceeds)
+			what := fmt.Sprintf("%s, priority %d", name, p)
+			if fits != nil {
+				t.Errorf("%s: got %v for a size that fits, want no error", what, fits)
 			}
+			if exceeds == nil {
+				t.Errorf("%s: got no error for one more byte, want one", what)
+			}
+			expect.Equal(t, what+": one more byte is refused with ErrReserved", errors.Is(exceeds, ErrReserved), kept > 0)
 		}
 	}
 }

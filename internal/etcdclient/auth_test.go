@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -187,9 +188,9 @@ func TestExplainKeepsTheCause(t *testing.T) {
 		{context.DeadlineExceeded, "here: no answer in time", "whether a firewall is dropping packets"},
 	} {
 		err := etcdclient.Explain("here", c.cause)
-		if err.Error() != c.message || !strings.Contains(fail.Hint(err), c.hint) || (c.hint == "") != (fail.Hint(err) == "") {
-			t.Errorf("%v is explained by %q (hint: %q); want %q (hint: %q)", c.cause, err, fail.Hint(err), c.message, c.hint)
-		}
+		expect.Equal(t, "message", err.Error(), c.message)
+		expect.Equal(t, c.message+": has a hint", fail.Hint(err) != "", c.hint != "")
+		expect.Contains(t, fail.Hint(err), c.hint)
 		if !errors.Is(err, c.cause) {
 			t.Errorf("%v has lost its cause %v", err, c.cause)
 		}

@@ -44,8 +44,11 @@ func TestDialRefusesInvalidOptions(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			client, err := c.config.Dial("https://127.0.0.1:2379")
-			if client != nil || err == nil || err.Error() != c.want {
-				t.Fatalf("dial: %v; want %s", err, c.want)
+			if client != nil {
+				t.Fatalf("dial: got a client, want the error %s", c.want)
+			}
+			if err == nil || err.Error() != c.want {
+				t.Fatalf("dial: got the error %v, want %s", err, c.want)
 			}
 			if !errors.Is(err, fail.ErrUsage) {
 				t.Errorf("%v is not %v", err, fail.ErrUsage)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Members stop and come back between requests. The next request begins with the endpoint that has answered
@@ -38,8 +39,9 @@ func TestEndpointsAreTriedUntilOneAnswers(t *testing.T) {
 			tried = append(tried, endpoint)
 			return c.answers[endpoint]
 		})
-		if !slices.Equal(tried, c.tried) || !errors.Is(err, c.err) || c.err == nil && err != nil {
-			t.Errorf("%s: tried %v, want %v; error %v, want %v", c.name, tried, c.tried, err, c.err)
+		expect.Equal(t, c.name+": tried endpoints", tried, c.tried)
+		if !errors.Is(err, c.err) {
+			t.Errorf("%s: got the error %v, want %v", c.name, err, c.err)
 		}
 	}
 }

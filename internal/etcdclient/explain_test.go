@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
@@ -109,9 +110,13 @@ func TestWhyAConnectionFails(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := ask(t, c.config, c.endpoint)
-			if reason, hint := reasonOf(err, c.endpoint), fail.Hint(err); !strings.HasPrefix(reason, c.reason) || (reason == "") != (c.reason == "") || !strings.Contains(hint, c.hint) {
-				t.Errorf("%v (hint: %s); want %s (hint: %s)", err, hint, c.reason, c.hint)
+			reason := reasonOf(err, c.endpoint)
+			if c.reason == "" {
+				expect.Equal(t, "reason", reason, "")
+			} else if !strings.HasPrefix(reason, c.reason) {
+				t.Errorf("got the error %v, want a reason that begins with %q", err, c.reason)
 			}
+			expect.Contains(t, fail.Hint(err), c.hint)
 			ofOthers := strings.NewReplacer("--trusted-ca-file", "", installer.Renew, "")
 			if said := ofOthers.Replace(reasonOf(err, c.endpoint) + fail.Hint(err)); strings.Contains(said, "--") {
 				t.Errorf("%q names a flag that a connection of a file does not have", said)

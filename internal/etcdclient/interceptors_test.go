@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // etcd's proxy sends its list of members without a header. The client adds an empty one.
@@ -26,9 +27,10 @@ func TestEveryReplyHasAHeader(t *testing.T) {
 		t.Errorf("status %v, %v", status, err)
 	}
 	list, err := client.MemberList(t.Context())
-	if err != nil || len(list.Members) != 1 || list.Header.ClusterId != 0 || list.Header.MemberId != 0 {
-		t.Errorf("member list %v, %v", list, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "members", len(list.Members), 1)
+	expect.Equal(t, "cluster ID in the member list", list.Header.ClusterId, 0)
+	expect.Equal(t, "member ID in the member list", list.Header.MemberId, 0)
 }
 
 // startProxy runs etcd grpc-proxy in front of one member.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var kinds = []error{fail.ErrUsage, fail.ErrVerification, fail.ErrUnsafe}
@@ -39,9 +40,9 @@ func TestKindsSurviveWrapping(t *testing.T) {
 // An error can be of two kinds. The caller decides which one matters.
 func TestTwoKinds(t *testing.T) {
 	err := fail.As(fail.ErrVerification, fail.Usagef("no such backup"))
-	if !errors.Is(err, fail.ErrVerification) || !errors.Is(err, fail.ErrUsage) || errors.Is(err, fail.ErrUnsafe) {
-		t.Errorf("%v is not of its two kinds", err)
-	}
+	expect.ErrorIs(t, err, fail.ErrVerification)
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	expect.Equal(t, "matches ErrUnsafe", errors.Is(err, fail.ErrUnsafe), false)
 }
 
 func TestMessageIsUnchanged(t *testing.T) {

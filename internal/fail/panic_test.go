@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func dereferenceNil() int {
@@ -48,9 +49,8 @@ func TestAPanicIsAnError(t *testing.T) {
 				defer fail.Recover(slog.New(slog.NewTextHandler(&log, nil)), &err)
 				return do()
 			}()
-			if err == nil || !strings.Contains(err.Error(), "panic: runtime error: invalid memory address") || !strings.Contains(fail.Hint(err), "bug in etcdha") {
-				t.Errorf("the error is %v, its hint %q", err, fail.Hint(err))
-			}
+			expect.Contains(t, err, "panic: runtime error: invalid memory address")
+			expect.Contains(t, fail.Hint(err), "bug in etcdha")
 			if got := log.String(); !strings.Contains(got, "level=ERROR") || !strings.Contains(got, "dereferenceNil") {
 				t.Errorf("the log has no stack of the panic: %s", got)
 			}

@@ -1,11 +1,10 @@
 package footprint
 
 import (
-	"errors"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The measured peaks are of rehearsals of each snapshot with one member, without a limit of the Go runtime.
@@ -58,9 +57,9 @@ func TestRehearsalNeedsMemory(t *testing.T) {
 				}
 				return
 			}
-			if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), test.need) || !strings.Contains(fail.Hint(err), test.hint) {
-				t.Errorf("%v, hint %q", err, fail.Hint(err))
-			}
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			expect.Contains(t, err, test.need)
+			expect.Contains(t, fail.Hint(err), test.hint)
 		})
 	}
 	if err := CheckRehearsal(1, 1, 1, 0); err != nil {

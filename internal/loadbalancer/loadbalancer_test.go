@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var update = flag.Bool("update", false, "write the files in testdata anew")
@@ -85,8 +86,9 @@ func TestParseAddresses(t *testing.T) {
 			if !address.Addr().IsValid() {
 				got = fmt.Sprintf(":%d", address.Port())
 			}
-			if (err != nil) != (c.want == "") || err == nil && got != c.want {
-				t.Errorf("%s %q: %s, %v, expected %q", what, typed, got, err, c.want)
+			expect.Equal(t, fmt.Sprintf("%s %q: refused (%v)", what, typed, err), err != nil, c.want == "")
+			if err == nil {
+				expect.Equal(t, fmt.Sprintf("%s %q", what, typed), got, c.want)
 			}
 		}
 	}

@@ -16,10 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/http2test"
 )
 
@@ -47,11 +46,10 @@ func TestView(t *testing.T) {
 		"cp-2: 1 of 3 not ready, not ready: etcd failed",
 		"cp-3: 0 of 1 not ready, " + anonymous.ErrSilent.Error(),
 	}
-	if v.Connections != 7 || v.Unanswered != 1 || !errors.Is(v.Err, refused) {
-		t.Errorf("%+v\n%s", v, strings.Join(got, "\n"))
-	} else if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("servers (-want +got):\n%s", diff)
-	}
+	expect.Equal(t, "connections", v.Connections, 7)
+	expect.Equal(t, "unanswered connections", v.Unanswered, 1)
+	expect.ErrorIs(t, v.Err, refused)
+	expect.Equal(t, "servers", got, want)
 }
 
 // Apiservers without host names of their own are named by their addresses, or by their certificates.
@@ -102,15 +100,20 @@ func TestLook(t *testing.T) {
 	} {
 		status, body = c.status, c.body
 		v := Look(t.Context(), address, 3)
-		if len(v.Backends) != 1 || v.Backends[0].Connections != 3 || fmt.Sprint(v.Backends[0].Err) != c.want {
-			t.Errorf("status %d: %+v, expected %s", c.status, v, c.want)
+		if len(v.Backends) != 1 {
+			t.Fatalf("status %d: got the backends %+v, want one", c.status, v.Backends)
 		}
+		expect.Equal(t, fmt.Sprintf("status %d: connections", c.status), v.Backends[0].Connections, 3)
+		expect.Equal(t, fmt.Sprintf("status %d: error", c.status), fmt.Sprint(v.Backends[0].Err), c.want)
 		if got := AskAnonymously(t.Context(), []Server{mute, {Address: netip.MustParseAddrPort(address)}}); got != c.known {
 			t.Errorf("status %d: anonymous clients are %q, expected %q", c.status, got, c.known)
 		}
 	}
-	if v := Look(t.Context(), mute.Address.String(), 3); len(v.Backends) != 0 || v.Unanswered != 3 || v.Err == nil {
-		t.Errorf("nobody answers: %+v", v)
+	v := Look(t.Context(), mute.Address.String(), 3)
+	expect.Equal(t, "backends of a mute server", len(v.Backends), 0)
+	expect.Equal(t, "unanswered connections to a mute server", v.Unanswered, 3)
+	if v.Err == nil {
+		t.Error("got no error for a mute server, want one")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/progress"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A copy ends with its context, on either side of it, and reports what has passed.
@@ -27,9 +28,12 @@ func TestCopy(t *testing.T) {
 		var done, total int64
 		ctx, cancel := context.WithCancel(t.Context())
 		err := copying(ctx, &copied, strings.NewReader(content), func(d, all int64) { done, total = d, all })
-		if err != nil || copied.String() != content || done != total || total != int64(len(content)) {
-			t.Errorf("%s: copied %q, reported %d of %d, %v", name, copied.String(), done, total, err)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
+		expect.Equal(t, name+": copied", copied.String(), content)
+		expect.Equal(t, name+": bytes reported as done", done, int64(len(content)))
+		expect.Equal(t, name+": reported total", total, int64(len(content)))
 		cancel()
 		if err := copying(ctx, &copied, strings.NewReader(content), nil); !errors.Is(err, context.Canceled) || copied.String() != content {
 			t.Errorf("%s: after its end %q, %v", name, copied.String(), err)

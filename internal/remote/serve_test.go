@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -58,9 +59,9 @@ func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 	r := scripts(`echo "$STORE$ETCDCTL_ENDPOINTS"; cat "$KEY"; ls -l "$KEY" | cut -c 1-10`, `echo '{"level":"ERROR","error":"no","hint":"'$KEY'"}' >&2; exit 11`, "echo never")
 	r.Variables, r.Files = map[string]string{"STORE": "a 'b' $c"}, map[string][]byte{"KEY": []byte("one\n")}
 	printed, err := c.Run(t.Context(), r, nil)
-	if printed != "a 'b' $c\none\n-rw-------\n" || !errors.Is(err, fail.ErrUnsafe) || err.Error() != "no" {
-		t.Errorf("%q, %v", printed, err)
-	}
+	expect.Equal(t, "output", printed, "a 'b' $c\none\n-rw-------\n")
+	expect.ErrorIs(t, err, fail.ErrUnsafe)
+	expect.Equal(t, "error", fmt.Sprint(err), "no")
 	if _, statErr := os.Stat(filepath.Dir(fail.Hint(err))); !errors.Is(statErr, fs.ErrNotExist) {
 		t.Errorf("the key %s is still there", fail.Hint(err))
 	}

@@ -93,8 +93,10 @@ func TestALockedHostEndsTheSearch(t *testing.T) {
 	s, tried := newSession(&holder, "192.0.2.1", "cp1")
 	_, err := s.Reach(t.Context(), Target{Address: "192.0.2.1", Name: "cp1"})
 	expect.Contains(t, err, "192.0.2.1: etcdha recover, which bob started at 1970-01-01 00:00:00 UTC")
-	if !IsLockedOut(err) || !errors.Is(err, fail.ErrUnsafe) || len(*tried) != 1 {
-		t.Errorf("tried %q, error %v", *tried, err)
+	expect.Equal(t, "locked out", IsLockedOut(err), true)
+	expect.ErrorIs(t, err, fail.ErrUnsafe)
+	if len(*tried) != 1 {
+		t.Errorf("tried %q, want one login", *tried)
 	}
 	if _, err := s.Reach(t.Context(), Target{Address: "192.0.2.2", Name: "cp1"}); IsLockedOut(err) {
 		t.Errorf("the name may be that of another cluster's host: %v", err)

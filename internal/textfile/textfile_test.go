@@ -12,6 +12,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
@@ -77,9 +78,8 @@ func TestWhatIsNoCertificate(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			name := write(t, c.data)
 			_, err := textfile.PEM(name, c.kind)
-			if err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), c.want) || !strings.Contains(fail.Hint(err), c.hint) {
-				t.Errorf("%v (hint: %s), expected: %s (hint: %s)", err, fail.Hint(err), c.want, c.hint)
-			}
+			expect.Contains(t, err, name, c.want)
+			expect.Contains(t, fail.Hint(err), c.hint)
 			if err != nil && strings.Contains(err.Error(), "hunter") {
 				t.Error("the error contains the content")
 			}

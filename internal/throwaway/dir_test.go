@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -20,9 +21,10 @@ func TestDirIsPrivateAndTemporary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if fi, err := os.Stat(d.Path); err != nil || fi.Mode() != fs.ModeDir|0o700 || filepath.Dir(d.Path) != parent {
-		t.Errorf("mode of %s is %v, %v; want 0700", d.Path, fi.Mode(), err)
-	}
+	fi, err := os.Stat(d.Path)
+	expect.NoError(t, err)
+	expect.Equal(t, "mode", fi.Mode(), fs.ModeDir|0o700)
+	expect.Equal(t, "parent directory", filepath.Dir(d.Path), parent)
 	writeFiles(t, d.Path, "secret", "m1/data/member/snap/db")
 	if removed := throwaway.Sweep(parent); len(removed) > 0 {
 		t.Errorf("swept %q, which is in use", removed)

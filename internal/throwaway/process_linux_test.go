@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
@@ -135,8 +136,10 @@ func TestKilledParent(t *testing.T) {
 	if removed := throwaway.Sweep(tmp); !slices.Equal(removed, []string{dir}) {
 		t.Errorf("swept %q, want %s", removed, dir)
 	}
-	if left, err := os.ReadDir(tmp); err != nil || len(left) != 1 || left[0].Name() != filepath.Base(living.Path) {
-		t.Errorf("directories: %v, %v; want only %s", left, err, living.Path)
+	left, err := os.ReadDir(tmp)
+	expect.NoError(t, err)
+	if len(left) != 1 || left[0].Name() != filepath.Base(living.Path) {
+		t.Errorf("got the directories %v, want only %s", left, living.Path)
 	}
 	if err := living.Close(); err != nil {
 		t.Error(err)

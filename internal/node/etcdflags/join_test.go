@@ -51,8 +51,12 @@ func TestAHostJoinsAndNeverBootstraps(t *testing.T) {
 		}
 		path, text, err := etcdflags.OfHost(root).Joining(members)
 		want := strings.Replace(inService(c.files[c.changed]), c.before, c.after, 1)
-		if err != nil || path != "/"+c.changed || text != want {
-			t.Errorf("%s: %v\n%s:\n%s\nwant\n%s", c.name, err, path, text, want)
+		if err != nil {
+			t.Errorf("%s: %v", c.name, err)
+			continue
+		}
+		if path != "/"+c.changed || text != want {
+			t.Errorf("%s: got %s:\n%s\nwant /%s:\n%s", c.name, path, text, c.changed, want)
 			continue
 		}
 		if err := os.WriteFile(filepath.Join(root, path), []byte(text), 0o600); err != nil {

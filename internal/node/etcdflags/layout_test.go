@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // hostWith returns the root of a host with the files of a txtar archive.
@@ -74,9 +75,13 @@ func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
 		for _, lineEnd := range []string{"\n", "\r\n"} {
 			s := etcdflags.OfHost(hostWith(t, c.files, lineEnd))
 			name := cmp.Or(s.Installer, new(installer.Installer)).Name
-			if wal, known := s.WALDir(); s.DataDir() != c.data || name != c.installer || (s.Err != nil) != c.refused || wal != "" || !known {
-				t.Errorf("%s\nwith %q: data %q, WAL %q, installer %q, error %v", c.files, lineEnd, s.DataDir(), wal, name, s.Err)
-			}
+			wal, known := s.WALDir()
+			what := fmt.Sprintf("%s\nwith %q: ", c.files, lineEnd)
+			expect.Equal(t, what+"data directory", s.DataDir(), c.data)
+			expect.Equal(t, what+"installer", name, c.installer)
+			expect.Equal(t, what+fmt.Sprintf("refused (%v)", s.Err), s.Err != nil, c.refused)
+			expect.Equal(t, what+"WAL directory", wal, "")
+			expect.Equal(t, what+"WAL directory is known", known, true)
 		}
 	}
 }
@@ -98,9 +103,9 @@ func TestJoiningKeepsPackagesAndLineEnds(t *testing.T) {
 		},
 	} {
 		path, text, err := etcdflags.OfHost(hostWith(t, c.files, c.lineEnd)).Joining("m1=http://a:1")
-		if path != c.path || !strings.Contains(text, c.part) || (err != nil) != (c.path == "") {
-			t.Errorf("%s\nwrites %q to %q: %v", c.files, text, path, err)
-		}
+		expect.Equal(t, fmt.Sprintf("%s\nrefused (%v)", c.files, err), err != nil, c.path == "")
+		expect.Equal(t, c.files+"\nchanged file", path, c.path)
+		expect.Contains(t, text, c.part)
 	}
 }
 

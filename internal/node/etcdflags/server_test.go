@@ -1,10 +1,12 @@
 package etcdflags_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestSettingsOfAnInstallerAreMerged(t *testing.T) {
@@ -24,9 +26,10 @@ func TestSettingsOfAnInstallerAreMerged(t *testing.T) {
 	} {
 		for _, lineEnd := range []string{"\n", "\r\n"} {
 			s := etcdflags.OfHost(hostWith(t, c.files, lineEnd)).Installer.Server
-			if strings.Join(s.Configs, " ") != c.configs || strings.Join(s.APIServerFlags(), " ") != c.flags || (s.Unknown != nil) != c.unknown {
-				t.Errorf("%s\nwith %q: %+v", c.files, lineEnd, s)
-			}
+			what := fmt.Sprintf("%s\nwith %q: ", c.files, lineEnd)
+			expect.Equal(t, what+"configuration files", strings.Join(s.Configs, " "), c.configs)
+			expect.Equal(t, what+"apiserver flags", strings.Join(s.APIServerFlags(), " "), c.flags)
+			expect.Equal(t, what+fmt.Sprintf("unknown (%v)", s.Unknown), s.Unknown != nil, c.unknown)
 		}
 	}
 }

@@ -59,8 +59,11 @@ func TestAnUnknownDataDirectoryIsNotTheDefault(t *testing.T) {
 	} {
 		for _, name := range []string{"etcd", "store"} {
 			s := etcdflags.OfHost(hostWith(t, unit(name, "WorkingDirectory=/w\nExecStart=/bin/etcd"+c.lines), "\n"))
-			if s.Path == "" || s.DataDir() != c.data || !strings.Contains(fmt.Sprint(s.Unknown), c.reason) {
-				t.Errorf("%s with %q: unit %q, data %q, unknown: %v", name, c.lines, s.Path, s.DataDir(), s.Unknown)
+			what := fmt.Sprintf("%s with %q: ", name, c.lines)
+			expect.Equal(t, what+"the unit is found", s.Path != "", true)
+			expect.Equal(t, what+"data directory", s.DataDir(), c.data)
+			if !strings.Contains(fmt.Sprint(s.Unknown), c.reason) {
+				t.Errorf("%sgot the reason %v, want %q", what, s.Unknown, c.reason)
 			}
 		}
 	}

@@ -43,7 +43,10 @@ func TestFailuresSayWhatWasWanted(t *testing.T) {
 
 		test.assert(r)
 
-		if !strings.HasPrefix(r.failure, test.want) || test.want == "" && r.failure != "" {
+		if test.want == "" && r.failure != "" {
+			t.Errorf("case %d: got the failure %q, want none", i, r.failure)
+		}
+		if !strings.HasPrefix(r.failure, test.want) {
 			t.Errorf("case %d: got the failure %q, want %q", i, r.failure, test.want)
 		}
 	}
