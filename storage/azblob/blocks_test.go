@@ -22,6 +22,7 @@ func (s *blockServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var list struct{ Latest []string }
 	switch query := r.URL.Query(); {
 	case err != nil:

@@ -29,11 +29,13 @@ func everyLogin(t *testing.T, server *azblobtest.Server) {
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	t.Setenv("IDENTITY_ENDPOINT", entra.URL+"/managed")
 	t.Setenv("AZCOPY_ACTIVE_DIRECTORY_ENDPOINT", entra.URL)
+
 	sas, at := azblobtest.SAS(t, "rcwl", time.Now().Add(time.Hour)), server.Endpoint+"/"+azblobtest.Account
 	const wrongKey, application = "AZURE_STORAGE_KEY=d3Jvbmc=", "tenant-id=" + azblobtest.Tenant + " client-id=app"
 	sdk := "AZURE_AUTHORITY_HOST=" + entra.URL + " AZURE_CLIENT_ID=app AZURE_TENANT_ID=" + azblobtest.Tenant + " "
 	azcopy := wrongKey + " AZCOPY_AUTO_LOGIN_TYPE=spn AZCOPY_SPA_APPLICATION_ID=app AZCOPY_TENANT_ID=" + azblobtest.Tenant + " "
 	const assertion, secret = "client_assertion=ey", "client_secret=" + azblobtest.ClientSecret
+
 	for _, c := range []struct{ name, settings, env, given, asked string }{
 		{name: "key", env: "AZURE_STORAGE_KEY=" + azblobtest.Key},
 		{name: "SAS", env: "AZURE_STORAGE_SAS_TOKEN=?" + sas},
@@ -62,10 +64,12 @@ func everyLogin(t *testing.T, server *azblobtest.Server) {
 			if name, value, ok := strings.Cut(c.given, "="); ok {
 				given = map[string]string{name: value}
 			}
+
 			s, err := azblob.Open(server.URL(newPrefix(), strings.Fields(c.settings)...), given)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			put(t, s, content[:100])
 			holds(t, s, content[:100])
 			if asked := entra.Asked().Encode(); !strings.Contains(asked, c.asked) {
@@ -103,10 +107,12 @@ func clientCertificate(t *testing.T, dir string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})...)
 	name := write(t, dir, "client", string(both))
 	write(t, dir, "client.b64", base64.StdEncoding.EncodeToString(both))
+
 	export := exec.Command("openssl", "pkcs12", "-export", "-in", name, "-out", name+".pfx", "-passout", "pass:word",
 		"-keypbe", "PBE-SHA1-3DES", "-certpbe", "PBE-SHA1-3DES", "-macalg", "sha1")
 	if out, err := export.CombinedOutput(); err != nil {

@@ -22,6 +22,7 @@ func smallPages(t *testing.T, server *azblobtest.Server) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, size := range []string{"1", "2"} {
 		proxy.Imitate(func(r *http.Request) (int, string) {
 			query := r.URL.Query()
@@ -29,6 +30,7 @@ func smallPages(t *testing.T, server *azblobtest.Server) {
 			r.URL.RawQuery = query.Encode()
 			return 0, ""
 		}, nil)
+
 		lists(t, s.List(t.Context(), ""), func(o storage.Object) string { return o.Key }, keys...)
 		lists(t, storage.ListDir(t.Context(), s, ""), strings.Clone, "a/", "b", "c/", "d")
 		lists(t, s.(storage.Versioner).Versions(t.Context(), "", ""), func(v []storage.Version) string { return v[0].Key }, keys...)

@@ -125,6 +125,7 @@ func ignoredSettings(t *testing.T, server *azblobtest.Server) {
 		fails(t, err, c.kind, c.want)
 		empty(t, open(t, server.URL(prefix)))
 	}
+
 	s := open(t, through.URL(newPrefix(), "checksum=none")) // with the wrong sum in each response
 	put(t, s, content)
 	holds(t, s, content)

@@ -80,6 +80,7 @@ func TestPagesOfAListing(t *testing.T) {
 	const blobs = `<Blob><Name>a</Name><Properties><ResourceType>directory</ResourceType></Properties></Blob>` +
 		`<Blob><Name>a/b</Name><Properties><ResourceType>file</ResourceType></Properties></Blob><Blob><Name>a/not ours</Name></Blob>`
 	var requests atomic.Int32
+
 	keys, err := list(t, serving(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case requests.Add(1) == 1:
@@ -92,6 +93,7 @@ func TestPagesOfAListing(t *testing.T) {
 			_, _ = fmt.Fprintf(w, page, "", "third")
 		}
 	}))
+
 	if !slices.Equal(keys, []string{"a/b"}) {
 		t.Errorf("listed: %q", keys)
 	}

@@ -31,6 +31,7 @@ type versioned struct {
 func (v *versioned) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.Lock()
 	defer v.Unlock()
+
 	name := strings.TrimPrefix(r.URL.Path, "/account/backups/")
 	id, _ := strconv.Atoi(r.FormValue("versionid"))
 	switch {
@@ -55,6 +56,7 @@ func (v *versioned) list(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/xml")
 	_, _ = fmt.Fprint(w, `<?xml version="1.0"?><EnumerationResults ContainerName="backups"><Blobs>`)
 	defer func() { _, _ = fmt.Fprint(w, `</Blobs></EnumerationResults>`) }()
+
 	if !strings.Contains(r.FormValue("include"), "versions") {
 		return
 	}
@@ -62,6 +64,7 @@ func (v *versioned) list(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprint(w, "<BlobPrefix><Name>c/1-0000000a/</Name></BlobPrefix>")
 		return
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(v.contents)) {
 		for i := range v.contents[name] {
 			_, _ = fmt.Fprintf(w, `<Blob><Name>%s</Name><VersionId>%d</VersionId><IsCurrentVersion>%t</IsCurrentVersion><Properties><Etag>%[2]d</Etag>
@@ -94,12 +97,14 @@ func TestHiddenVersions(t *testing.T) {
 	if err := storage.DeleteAll(t.Context(), s, []string{manifest}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := view.Find(t.Context(), s.(storage.Versioner), "c"); err != nil {
 		t.Fatal(err)
 	}
 	if got := hidden.Describe(view.Backups()); got != "1 locked backup was overwritten at 2026-12-27T02:00:00Z" {
 		t.Error(got)
 	}
+
 	keys, err := list(t, view.Show(s))
 	r, openErr := view.Show(s).Open(t.Context(), db)
 	if err := cmp.Or(err, openErr); err != nil {
@@ -142,6 +147,7 @@ func TestDeleteRemovesSnapshotsAndRealDirectories(t *testing.T) {
 			w.WriteHeader(http.StatusAccepted)
 		}
 	}), "")
+
 	expect.NoError(t, s.Delete(t.Context(), "top/used/dir/blob"))
 	if len(deletes) != 2 {
 		t.Fatalf("got %d deletions, want 2", len(deletes))

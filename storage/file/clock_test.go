@@ -58,11 +58,13 @@ func TestNowOnAFullDisk(t *testing.T) {
 	if left := entries(t, s); len(left) > 0 {
 		t.Errorf("files left: %q", left)
 	}
+
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if now, err := s.Now(ended); !errors.Is(err, context.Canceled) || !now.IsZero() {
 		t.Errorf("cancelled context: %v, %v", now, err)
 	}
+
 	if err := os.RemoveAll(s.root.Name()); err != nil {
 		t.Fatal(err)
 	}

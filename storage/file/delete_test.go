@@ -22,6 +22,7 @@ func TestDeleteLeavesNoEmptyDirectory(t *testing.T) {
 		put(t, s, key, "content")
 	}
 	writeFile(t, filepath.Join(dir, "cluster/other/README of somebody"))
+
 	for _, step := range []struct {
 		key  string
 		left []string
@@ -47,6 +48,7 @@ func TestDeleteLeavesNoEmptyDirectory(t *testing.T) {
 func TestConcurrentPutAndDelete(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
+
 	const workers, rounds = 8, 40
 	var racing sync.WaitGroup
 	for w := range workers {
@@ -67,6 +69,7 @@ func TestConcurrentPutAndDelete(t *testing.T) {
 		})
 	}
 	racing.Wait()
+
 	if is := names(t, dir); !slices.Equal(is, []string{"."}) {
 		t.Errorf("at the end the store has %q, want nothing", is)
 	}

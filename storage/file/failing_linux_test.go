@@ -48,10 +48,12 @@ func TestFileSystemWithoutExclusiveNames(t *testing.T) {
 		}
 		return &os.LinkError{Op: "linkat", Old: from, New: to, Err: syscall.EPERM}
 	}
+
 	err := s.Put(t.Context(), "cluster/object", strings.NewReader("content"))
 	if !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("put: %v; want %v", err, storage.ErrUnavailable)
 	}
+
 	for _, answer := range []error{syscall.EPERM, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP} {
 		err := commitError(answer)
 		expect.ErrorIs(t, err, storage.ErrUnavailable)
@@ -60,6 +62,7 @@ func TestFileSystemWithoutExclusiveNames(t *testing.T) {
 			t.Errorf("%v: got the hint %q, want one to use another file system", err, hint)
 		}
 	}
+
 	if left := entries(t, s); !slices.Equal(left, nil) {
 		t.Errorf("files left: %q", left)
 	}

@@ -47,10 +47,12 @@ func TestVisibleObjectsAreDurable(t *testing.T) {
 	if *syncs != 4 { // the root, cluster, the file, its directory
 		t.Fatalf("a put has made %d syncs, want 4", *syncs)
 	}
+
 	for nth := range *syncs {
 		for _, fault := range []error{syscall.EIO, syscall.ENOSPC} {
 			s, _ := failing(t, nth+1, fault)
 			err := s.Put(t.Context(), key, strings.NewReader("content"))
+
 			what := fmt.Sprintf("sync %d fails with %v", nth+1, fault)
 			if !errors.Is(err, fault) || !errors.Is(err, storage.ErrUnavailable) {
 				t.Errorf("%s: got the error %v, want that fault and %v", what, err, storage.ErrUnavailable)
@@ -59,6 +61,7 @@ func TestVisibleObjectsAreDurable(t *testing.T) {
 			if left := entries(t, s); len(left) > 0 {
 				t.Errorf("sync %d fails: files left: %q", nth+1, left)
 			}
+
 			if err := s.Put(t.Context(), key, strings.NewReader("content")); err != nil {
 				t.Errorf("the next put: %v", err)
 			}

@@ -68,10 +68,12 @@ func TestObjectsBelongToTheOwnerOfTheStore(t *testing.T) {
 	if err := os.Chown(dir, want, -1); err != nil {
 		t.Fatal(err)
 	}
+
 	store := open(t, dir)
 	if err := store.Put(t.Context(), "a/b/c", strings.NewReader("x")); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range []string{"a", "a/b", "a/b/c"} {
 		fi, err := os.Stat(filepath.Join(dir, name))
 		if err != nil {
@@ -89,6 +91,7 @@ func TestFailedPutLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	put(t, s, "cluster/there", "content")
+
 	for _, c := range []struct {
 		key  string
 		r    io.Reader
@@ -104,6 +107,7 @@ func TestFailedPutLeavesNothing(t *testing.T) {
 			t.Errorf("put %s: %v; want %v", c.key, err, c.want)
 		}
 	}
+
 	if is, want := names(t, dir), []string{".", "cluster", "cluster/overtaken", "cluster/there"}; !slices.Equal(is, want) {
 		t.Errorf("the store has %q, want %q", is, want)
 	}
@@ -135,6 +139,7 @@ func TestPutReportsWhatBlocksAKey(t *testing.T) {
 	if err := unix.Mkfifo(filepath.Join(dir, "fifo"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for key, want := range map[string]string{
 		"cluster":            "put cluster: store unavailable: cluster: is a directory",
 		"cluster/object/new": "put cluster/object/new: store unavailable: object: not a directory",
@@ -149,6 +154,7 @@ func TestPutReportsWhatBlocksAKey(t *testing.T) {
 			t.Errorf("delete: %v", err)
 		}
 	}
+
 	if is, want := names(t, dir), []string{".", "cluster", "cluster/object", "fifo"}; !slices.Equal(is, want) {
 		t.Errorf("the store has %q, want %q", is, want)
 	}
@@ -167,6 +173,7 @@ func TestListSkipsOtherFiles(t *testing.T) {
 	if err := unix.Mkfifo(filepath.Join(dir, "cluster/fifo"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, prefix := range []string{"", "cluster/", ".", ".snapshot/", ".snapshot/daily/", "cluster/.", "cluster/a", "cluster/f", "lost"} {
 		var want []string
 		if strings.HasPrefix("cluster/object", prefix) {
@@ -176,6 +183,7 @@ func TestListSkipsOtherFiles(t *testing.T) {
 			t.Errorf("list %q: %q; want %q", prefix, keys, want)
 		}
 	}
+
 	if _, err := s.Open(t.Context(), "cluster/fifo"); !errors.Is(err, storage.ErrNotExist) {
 		t.Errorf("open of a pipe: %v; want %v", err, storage.ErrNotExist)
 	}

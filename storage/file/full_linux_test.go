@@ -25,6 +25,7 @@ func TestFullFileSystem(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	put(t, s, "there", "content")
+
 	var old unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_FSIZE, &old); err != nil {
 		t.Fatal(err)
@@ -33,16 +34,19 @@ func TestFullFileSystem(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: room, Max: old.Max}); err != nil {
 		t.Fatal(err)
 	}
+
 	err := s.Put(t.Context(), "cluster/object", strings.NewReader(strings.Repeat("k", room+1)))
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &old); err != nil {
 		t.Fatal(err)
 	}
+
 	if !errors.Is(err, unix.EFBIG) || !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("put: %v; want %v", err, unix.EFBIG)
 	}
 	if is := names(t, dir); !slices.Equal(is, []string{".", "there"}) {
 		t.Errorf("the store has %q, want the old objects", is)
 	}
+
 	put(t, s, "cluster/object", strings.Repeat("k", 100<<10))
 }
 
@@ -52,6 +56,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	s := open(t, dir)
 	put(t, s, "cluster/object", "content")
 	readOnly(t, dir, filepath.Join(dir, "cluster"))
+
 	for _, key := range []string{"new", "cluster/new", "new/new"} {
 		if err := s.Put(t.Context(), key, strings.NewReader("content")); !errors.Is(err, fs.ErrPermission) || !errors.Is(err, storage.ErrUnavailable) {
 			t.Errorf("put %s: %v; want %v", key, err, fs.ErrPermission)
@@ -63,6 +68,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	if err := s.Delete(t.Context(), "cluster/object"); !errors.Is(err, fs.ErrPermission) || !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("delete: %v; want %v", err, fs.ErrPermission)
 	}
+
 	r, err := s.Open(t.Context(), "cluster/object")
 	if err != nil {
 		t.Fatal(err)
@@ -82,6 +88,7 @@ func readOnly(t *testing.T, dirs ...string) {
 	t.Helper()
 	const nobody = 65534
 	root := os.Geteuid() == 0
+
 	for _, dir := range dirs {
 		if root {
 			err := unix.Chown(dir, nobody, -1)
@@ -97,6 +104,7 @@ func readOnly(t *testing.T, dirs ...string) {
 		}
 		t.Cleanup(func() { _ = os.Chmod(dir, 0o700) })
 	}
+
 	if root {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the test
 		if _, err := unix.SetfsuidRetUid(nobody); err != nil {

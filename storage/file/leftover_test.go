@@ -104,10 +104,12 @@ func killPut(t *testing.T, dir string) {
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	if line != "half written\n" {
 		t.Errorf("output of the child: %q, %v", line, err)
 	}
+
 	_ = child.Process.Kill()
 	_ = child.Wait() // fails, because the child was killed
 }
@@ -133,15 +135,18 @@ func TestOtherFilesAreNotLeftovers(t *testing.T) {
 	if err := unix.Mkfifo(filepath.Join(dir, ".AAAAAAAAAAAAAAAAAAAAAAAAA5.tmp"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	age(t, dir)
 	now := time.Now()
 	if err := os.Chtimes(filepath.Join(dir, "cluster", fresh), now, now); err != nil {
 		t.Fatal(err)
 	}
+
 	left := leftovers(t, s, now.Add(-time.Minute))
 	if len(left) != 1 || left[0].Name != old {
 		t.Fatalf("leftovers: %v, want only %s", left, old)
 	}
+
 	if err := os.Chtimes(filepath.Join(dir, old), now, now); err != nil { // the Put was slow and continues
 		t.Fatal(err)
 	}
@@ -175,21 +180,25 @@ func TestSweepingLeavesTheObject(t *testing.T) {
 	if err := os.Link(filepath.Join(dir, "object"), filepath.Join(dir, temp)); err != nil {
 		t.Fatal(err)
 	}
+
 	left := leftovers(t, s, time.Now().Add(time.Minute))
 	if len(left) != 1 || left[0].Name != temp {
 		t.Fatalf("leftovers: %v; want %s", left, temp)
 	}
+
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := left[0].Remove(cancelled); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled remove: %v; want %v", err, context.Canceled)
 	}
+
 	if err := left[0].Remove(t.Context()); err != nil {
 		t.Errorf("remove: %v", err)
 	}
 	if is := read(t, s, "object"); is != "content" || !slices.Equal(names(t, dir), []string{".", "object"}) {
 		t.Errorf("the object has %q; files: %q", is, names(t, dir))
 	}
+
 	if _, err := s.(storage.Sweeper).Leftovers(cancelled, time.Now()); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled leftovers: %v; want %v", err, context.Canceled)
 	}

@@ -78,6 +78,7 @@ func swap(t *testing.T, dir string, targets ...string) (stop func()) {
 			t.Fatal(err)
 		}
 	}
+
 	done := make(chan struct{})
 	var swapping sync.WaitGroup
 	swapping.Go(func() {
@@ -96,5 +97,6 @@ func swap(t *testing.T, dir string, targets ...string) (stop func()) {
 			}
 		}
 	})
+
 	return func() { close(done); swapping.Wait() }
 }

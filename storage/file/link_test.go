@@ -35,6 +35,7 @@ func linked(t *testing.T) (s storage.Store, dir, outside string) {
 func TestLinksAreNotFollowed(t *testing.T) {
 	s, dir, outside := linked(t)
 	before, beforeOutside := names(t, dir), names(t, outside)
+
 	for _, link := range []string{"out", "relative", "about", "inside/up", "inside/up/about", "self", "file", "inside/other", "dangling"} {
 		for _, key := range []string{link + "/object", link + "/new/object"} {
 			err := s.Put(t.Context(), key, strings.NewReader("content"))
@@ -51,6 +52,7 @@ func TestLinksAreNotFollowed(t *testing.T) {
 			t.Errorf("list %s/: %q; want nothing", link, keys)
 		}
 	}
+
 	if keys := list(t, s, ""); !slices.Equal(keys, []string{"inside/object"}) {
 		t.Errorf("list: %q; want only inside/object", keys)
 	}
@@ -66,6 +68,7 @@ func TestLinksAreNotFollowed(t *testing.T) {
 func TestLinksAreNotObjects(t *testing.T) {
 	s, dir, _ := linked(t)
 	before := names(t, dir)
+
 	for _, link := range []string{"out", "about", "file", "inside/other", "dangling", "self"} {
 		if err := s.Put(t.Context(), link, strings.NewReader("content")); !errors.Is(err, storage.ErrUnavailable) {
 			t.Errorf("put %s: %v; want %v", link, err, storage.ErrUnavailable)
@@ -77,6 +80,7 @@ func TestLinksAreNotObjects(t *testing.T) {
 			t.Errorf("delete %s: %v", link, err)
 		}
 	}
+
 	if is := names(t, dir); !slices.Equal(is, before) {
 		t.Errorf("the store now has %q, want %q", is, before)
 	}

@@ -24,11 +24,13 @@ func TestOpenCreatesTheDirectoryForAFirstBackup(t *testing.T) {
 	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the directory was created: %v", err)
 	}
+
 	s, err := openURL(t, dir, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, s, "cluster/object", "content")
+
 	for _, create := range []bool{false, true} { // existing objects stay
 		again, err := openURL(t, dir, create)
 		if err != nil {
@@ -127,17 +129,20 @@ func TestStorePathMayContainLinks(t *testing.T) {
 	if err := os.Symlink(filepath.Join("mnt", "real"), filepath.Join(parent, "backups")); err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := openURL(t, filepath.Join(parent, "backups"), true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, s, "cluster/object", "content")
+
 	if is := read(t, open(t, filepath.Join(parent, "disk", "real")), "cluster/object"); is != "content" {
 		t.Errorf("the object holds %q", is)
 	}
 	if keys := list(t, s, "cl"); !slices.Equal(keys, []string{"cluster/object"}) {
 		t.Errorf("list: %q", keys)
 	}
+
 	if err := s.Delete(t.Context(), "cluster/object"); err != nil {
 		t.Errorf("delete: %v", err)
 	}
@@ -157,6 +162,7 @@ func TestRemovedDirectory(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, prefix := range []string{"", "object", "cluster/"} {
 		var last error
 		for _, err := range s.List(t.Context(), prefix) {
@@ -166,6 +172,7 @@ func TestRemovedDirectory(t *testing.T) {
 			t.Errorf("list %q: %v; want %v", prefix, last, storage.ErrUnavailable)
 		}
 	}
+
 	for _, key := range []string{"object", "cluster/object"} {
 		if r, err := s.Open(t.Context(), key); r != nil || !errors.Is(err, storage.ErrUnavailable) {
 			t.Errorf("open %s: %v; want %v", key, err, storage.ErrUnavailable)
@@ -174,11 +181,13 @@ func TestRemovedDirectory(t *testing.T) {
 			t.Errorf("delete %s: %v; want %v", key, err, storage.ErrUnavailable)
 		}
 	}
+
 	for _, key := range []string{"new", "cluster/new"} {
 		if err := s.Put(t.Context(), key, strings.NewReader("content")); !errors.Is(err, storage.ErrUnavailable) {
 			t.Errorf("put %s: %v; want %v", key, err, storage.ErrUnavailable)
 		}
 	}
+
 	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the directory was created again: %v", err)
 	}

@@ -27,6 +27,7 @@ func TestOnlyLargeBackupsGetAColdClass(t *testing.T) {
 		}
 		return 0, ""
 	}})
+
 	const minimum = 128 << 10
 	sized := func(size int) io.Reader { return bytes.NewReader(random(1, size)) }
 	for name, c := range map[string]struct {
@@ -46,6 +47,7 @@ func TestOnlyLargeBackupsGetAColdClass(t *testing.T) {
 			t.Errorf("%s: class %q, %v; want %s", name, sent.Load(), err, c.want)
 		}
 	}
+
 	for class, accepted := range map[string]bool{"STANDARD_IA": true, "GLACIER_IR": false} {
 		found := open(t, proxy.URL(bucket, newPrefix(), "storage-class="+class)).(storage.Prober).Probe(t.Context(), "check")
 		last := found[len(found)-1]

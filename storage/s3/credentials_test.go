@@ -20,6 +20,7 @@ func TestGivenCredentials(t *testing.T) {
 	server.MakeBucket(t, "backups")
 	right := [2]string{server.AccessKey, server.SecretKey}
 	wrong := [2]string{server.AccessKey, "a secret of somebody else"}
+
 	for _, c := range []struct {
 		name               string
 		given, environment [2]string
@@ -38,6 +39,7 @@ func TestGivenCredentials(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, err = range store.List(t.Context(), "") {
 			}
 			if (err == nil) != c.works {

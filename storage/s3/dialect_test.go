@@ -125,17 +125,20 @@ func TestDamagedRequestIsRepeated(t *testing.T) {
 	server := startServer(t)
 	proxy := server.NewProxy(t)
 	s := open(t, proxy.URL(bucket, newPrefix()))
+
 	for _, p := range puts {
 		for _, step := range []step{create, first, complete} {
 			proxy.Plan(s3test.Fault{Kind: s3test.CorruptRequest, Match: step.match})
 			put(t, s, p.name+"-"+strings.Fields(step.name)[0], random(1, p.size))
 		}
 	}
+
 	conditional := false
 	proxy.Plan(s3test.Fault{Kind: s3test.None, Match: func(r *http.Request) bool {
 		conditional = conditional || create.match(r) && r.Header.Get("If-None-Match") == "*" && r.Header.Get("X-Amz-Checksum-Crc32") != ""
 		return false
 	}})
+
 	put(t, s, "object", []byte("content"))
 	if !conditional {
 		t.Error("a create was sent without its condition or checksum")

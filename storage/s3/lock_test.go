@@ -52,6 +52,7 @@ func TestLocksEndByTheClockOfTheServer(t *testing.T) {
 	server.MakeLockBucket(t, "locked")
 	prefix := newPrefix()
 	put(t, open(t, server.URL("locked", prefix, "lock-mode=GOVERNANCE", "lock-for=30d")), "object", []byte("content"))
+
 	later := time.Now().AddDate(1, 0, 0)
 	for _, c := range []struct {
 		name   string
@@ -71,6 +72,7 @@ func TestLocksEndByTheClockOfTheServer(t *testing.T) {
 				r.Header.Set("Date", c.date)
 			}
 		})
+
 		s := openAt(t, proxy.URL("locked", prefix), c.now)
 		if is := lock(t, s, "object"); (is != "") != c.locked {
 			t.Errorf("%s: the lock is %q, want one: %v", c.name, is, c.locked)
@@ -98,6 +100,7 @@ func TestLegalHold(t *testing.T) {
 	if is := lock(t, s, "object"); is != "" {
 		t.Errorf("an object without a lock reports %q", is)
 	}
+
 	hold(t, server, types.ObjectLockLegalHoldStatusOn)
 	if is := lock(t, s, "object"); is != "legal hold" {
 		t.Errorf("an object on hold reports %q", is)
@@ -105,11 +108,13 @@ func TestLegalHold(t *testing.T) {
 	if err := s.Delete(t.Context(), "object"); !errors.Is(err, storage.ErrLocked) {
 		t.Errorf("delete: %v; want %v", err, storage.ErrLocked)
 	}
+
 	hold(t, server, types.ObjectLockLegalHoldStatusOff)
 	if err := s.Delete(t.Context(), "object"); err != nil {
 		t.Error(err)
 	}
 	absent(t, s, "object")
+
 	if err := s.Delete(t.Context(), "object"); err != nil {
 		t.Errorf("delete of a missing object: %v", err)
 	}
@@ -226,6 +231,7 @@ func TestVersionsAcrossPages(t *testing.T) {
 			must.Do(s.Delete(t.Context(), key))
 		}
 	}
+
 	var got []string
 	for all, err := range s.(storage.Versioner).Versions(t.Context(), "", "a") {
 		must.Do(err)
@@ -233,6 +239,7 @@ func TestVersionsAcrossPages(t *testing.T) {
 			got = append(got, fmt.Sprint(newest.Key, len(all), all[0].Size, newest.Deleted))
 		}
 	}
+
 	if want := []string{"b5 1 true", "c5 1 true", "d5 1 true"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -22,6 +22,7 @@ func TestOpenWithFaults_long(t *testing.T) {
 	server := startServer(t)
 	prefix, content := newPrefix(), random(1, 3<<20)
 	put(t, open(t, server.URL(bucket, prefix)), "object", content)
+
 	for _, kind := range s3test.Kinds {
 		for _, times := range []int{1, 2, 6} {
 			if kind == s3test.CorruptRequest {
@@ -58,6 +59,7 @@ func TestOpenGivesUp(t *testing.T) {
 	put(t, open(t, server.URL(bucket, prefix)), "object", random(1, 1<<20))
 	proxy := server.NewProxy(t)
 	s := open(t, proxy.URL(bucket, prefix, "retries=3"))
+
 	r, err := s.Open(t.Context(), "object")
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +69,7 @@ func TestOpenGivesUp(t *testing.T) {
 	if _, err := io.ReadAll(r); err == nil {
 		t.Error("read after close succeeded")
 	}
+
 	proxy.Plan(s3test.Fault{Kind: s3test.ResetAnswer, Match: get, Times: -1}) // each time half of the rest
 	is, err := read(t.Context(), s, "object")
 	if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "read object at byte 1048575") {
@@ -105,6 +108,7 @@ func TestReaderEndsWithItsContext(t *testing.T) {
 	proxy.Plan(s3test.Fault{Kind: s3test.StallAnswer, Match: get})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	r, err := open(t, proxy.URL(bucket, prefix)).Open(ctx, "object")
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +117,7 @@ func TestReaderEndsWithItsContext(t *testing.T) {
 	if _, err := io.ReadFull(r, make([]byte, 1000)); err != nil {
 		t.Fatal(err)
 	}
+
 	cancel()
 	if _, err := io.ReadAll(r); !errors.Is(err, context.Canceled) || errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("read: %v; want %v", err, context.Canceled)

@@ -55,7 +55,9 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 	server := startServer(t)
 	prefix := newPrefix()
 	s := open(t, server.URL(bucket, prefix, "checksum=crc32"))
+
 	found := probed(t, s)
+
 	for name, detail := range map[string]string{
 		"checksums": "a corrupted upload is refused",
 		"abort":     "an aborted upload leaves nothing behind",
@@ -70,6 +72,7 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 	finds(t, found["conditional put"], false, "")
 	finds(t, found["encryption"], false, "sse is not set")
 	finds(t, found["object lock"], false, "lock-mode is not set")
+
 	if uploads := leaked(t, server, prefix); len(uploads) > 0 {
 		t.Errorf("uploads left: %q", uploads)
 	}
@@ -107,6 +110,7 @@ func TestProbeOfObjectLock(t *testing.T) {
 	server.MakeLockBucket(t, "locked")
 	settings := []string{"lock-mode=GOVERNANCE", "lock-for=1h", "checksum=crc32"}
 	s := open(t, server.URL("locked", newPrefix(), settings...))
+
 	found := probed(t, s)
 	for _, name := range []string{"object lock", "multipart", "checksums", "abort", "clock"} {
 		finds(t, found[name], true, "")
@@ -114,11 +118,13 @@ func TestProbeOfObjectLock(t *testing.T) {
 	if is := found["object lock"].Detail; !strings.HasPrefix(is, "GOVERNANCE until 2") {
 		t.Errorf("object lock: %q", is)
 	}
+
 	for _, key := range list(t, s) { // only locked objects may stay
 		if lock(t, s, key) == "" {
 			t.Errorf("%s was not removed", key)
 		}
 	}
+
 	found = probed(t, open(t, server.URL(bucket, newPrefix(), settings...)))
 	finds(t, found["object lock"], true, "did not lock the object")
 	finds(t, found["multipart"], true, "did not lock the object")
@@ -140,6 +146,7 @@ func TestProbesSendWhatABackupSends(t *testing.T) {
 		}
 		return 0, ""
 	}})
+
 	for name, f := range probed(t, open(t, proxy.URL("rules", newPrefix(), "lock-mode=GOVERNANCE", "lock-for=1h"))) {
 		if f.Err != nil && name != "encryption" {
 			t.Errorf("%s: %v", name, f.Err)
@@ -241,13 +248,16 @@ func TestNowIsTheTimeOfTheServer(t *testing.T) {
 	now := func() (time.Time, error) {
 		return openAt(t, u, time.Now().AddDate(1, 0, 0)).(storage.Clock).Now(t.Context())
 	}
+
 	if at, err := now(); err != nil || !justNow(at) {
 		t.Errorf("Now returned %v (%v), want about %v", at, err, time.Now())
 	}
+
 	proxy.Answer(func(r *http.Response) { r.Header.Set("Date", "none") })
 	if at, err := now(); !errors.Is(err, storage.ErrUnavailable) || !at.IsZero() {
 		t.Errorf("server without a date: %v, %v", at, err)
 	}
+
 	proxy.Answer(nil)
 	proxy.Plan(s3test.Fault{Kind: s3test.SlowDown, Times: -1})
 	if at, err := now(); !errors.Is(err, storage.ErrUnavailable) || !at.IsZero() {

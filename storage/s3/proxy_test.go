@@ -124,6 +124,7 @@ func tunnel(w http.ResponseWriter, r *http.Request, to string) error {
 	if r.Method != http.MethodConnect {
 		return fmt.Errorf("unexpected request to the proxy: %s %s", r.Method, r.URL)
 	}
+
 	server, err := net.Dial("tcp", to)
 	if err != nil {
 		return err
@@ -136,6 +137,7 @@ func tunnel(w http.ResponseWriter, r *http.Request, to string) error {
 		server.Close()
 		return err
 	}
+
 	for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
 		go func() { // until one side closes the connection
 			_, _ = io.Copy(ends[0], ends[1])

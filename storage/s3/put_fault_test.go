@@ -139,12 +139,15 @@ func putBroken(t *testing.T, server *s3test.Server, size int, fault s3test.Fault
 	prefix, content := newPrefix(), random(1, size)
 	proxy := server.NewProxy(t)
 	proxy.Plan(fault)
+
 	broken := open(t, proxy.URL(bucket, prefix, "retries=3"))
 	err := broken.Put(proxy.Impatient(t.Context()), "object", sized{bytes.NewReader(content), int64(size)})
+
 	sound := open(t, server.URL(bucket, prefix))
 	if uploads := leaked(t, server, prefix); len(uploads) > 0 {
 		t.Errorf("after %v: uploads left: %q", err, uploads)
 	}
+
 	if err == nil {
 		holds(t, sound, "object", content)
 		if err := sound.Put(t.Context(), "object", bytes.NewReader(content)); !errors.Is(err, storage.ErrExist) {
@@ -152,6 +155,7 @@ func putBroken(t *testing.T, server *s3test.Server, size int, fault s3test.Fault
 		}
 		return nil
 	}
+
 	if !errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, fail.ErrVerification) {
 		t.Errorf("put: %v; want %v", err, storage.ErrUnavailable)
 	}

@@ -92,6 +92,7 @@ func race(rawURL string) error {
 	if err != nil {
 		return err
 	}
+
 	s, err := opener.Open(context.Background(), u, false)
 	if err != nil {
 		return err
@@ -100,6 +101,7 @@ func race(rawURL string) error {
 	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
 		return err
 	}
+
 	outcome := "won"
 	if err := s.Put(context.Background(), "object", bytes.NewReader(content)); errors.Is(err, storage.ErrExist) {
 		outcome = "lost"

@@ -26,6 +26,7 @@ func TestUnusableStores(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
 	passing := []string{"nobody answers", "proxy is down"}
+
 	for _, c := range []struct {
 		name            string
 		env             [2]string

@@ -27,6 +27,7 @@ func TestServerEndsWithItsProcess(t *testing.T) {
 		_, _ = fmt.Fprintln(os.Stdout, s3test.Start(t, binary).Endpoint)
 		select {}
 	}
+
 	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), killed+"=1", "TMPDIR="+t.TempDir())
 	stdout, err := child.StdoutPipe()
@@ -35,10 +36,12 @@ func TestServerEndsWithItsProcess(t *testing.T) {
 	endpoint, err := bufio.NewReader(stdout).ReadString('\n')
 	_ = child.Process.Kill()
 	_ = child.Wait()
+
 	address, started := strings.CutPrefix(strings.TrimSpace(endpoint), "https://")
 	if !started {
 		t.Fatalf("it prints %q, %v", endpoint, err)
 	}
+
 	err = wait.For(t.Context(), 30*time.Second, func(context.Context) error {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {

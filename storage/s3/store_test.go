@@ -134,6 +134,7 @@ func holds(t testing.TB, s storage.Store, key string, want []byte) {
 		return
 	}
 	defer r.Close()
+
 	left, block := want, make([]byte, 64<<10)
 	for err == nil {
 		var n int
@@ -144,6 +145,7 @@ func holds(t testing.TB, s storage.Store, key string, want []byte) {
 		}
 		left = left[n:]
 	}
+
 	if !errors.Is(err, io.EOF) || len(left) > 0 {
 		t.Errorf("%s ends with %v after %d bytes; want %d", key, err, len(want)-len(left), len(want))
 	}

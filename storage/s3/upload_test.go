@@ -26,14 +26,17 @@ func TestMemoryOfALargePut_long(t *testing.T) {
 		announced = 8 << 30
 		most      = 128 << 20
 	)
+
 	server := startServer(t)
 	s := open(t, server.URL(bucket, newPrefix()))
 	runtime.GC()
 	g := &generator{left: size}
 	before := g.inUse()
+
 	if err := s.Put(t.Context(), "object", sized{g, announced}); err != nil {
 		t.Fatal(err)
 	}
+
 	if grown := int64(g.peak) - int64(before); grown > most {
 		t.Errorf("the heap has grown by %d MiB, want %d at most", grown>>20, most>>20)
 	} else {
@@ -86,6 +89,7 @@ func TestLeftoversAreSwept(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	s := open(t, server.URL(bucket, "prefix"))
 	sweeper := s.(storage.Sweeper)
 	for before, want := range map[time.Time]int{time.Now().Add(-time.Hour): 0, time.Now().Add(time.Hour): 2} {
@@ -103,6 +107,7 @@ func TestLeftoversAreSwept(t *testing.T) {
 			}
 		}
 	}
+
 	if is := server.Uploads(t, bucket); len(is) != 3 {
 		t.Errorf("uploads left after the sweep: %q", is)
 	}

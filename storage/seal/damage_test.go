@@ -27,6 +27,7 @@ func (s sealer) refused(t *testing.T, damaged, stored, plain []byte) error {
 	t.Helper()
 	o := s.open(t, bytes.NewReader(damaged))
 	is, err := io.ReadAll(o)
+
 	f := s.options.Format()
 	wantErr := seal.ErrDamaged
 	if f.Encrypted && errors.Is(err, seal.ErrNoIdentity) {
@@ -35,6 +36,7 @@ func (s sealer) refused(t *testing.T, damaged, stored, plain []byte) error {
 	if err != nil {
 		expect.ErrorIs(t, err, wantErr)
 	}
+
 	want := plain
 	if f == (seal.Format{Compression: seal.None}) {
 		want = damaged
@@ -42,6 +44,7 @@ func (s sealer) refused(t *testing.T, damaged, stored, plain []byte) error {
 	if err == nil && !bytes.Equal(is, want) {
 		t.Errorf("read without an error: %q", is)
 	}
+
 	sum, sumErr := o.Sum()
 	expect.ErrorIs(t, sumErr, nil)
 	expect.Equal(t, "sum", sum, sumOf(damaged))
@@ -256,6 +259,7 @@ func twoBlocks(t *testing.T, plain []byte) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, part := range [][]byte{plain[:100], plain[100:]} {
 		if _, err := enc.Write(part); err != nil {
 			t.Fatal(err)
@@ -280,12 +284,14 @@ func TestMemoryOfABombIsBounded(t *testing.T) {
 	}
 	defer enc.Close()
 	oneFrame := append(enc.EncodeAll(make([]byte, size), nil), s.sealed(t, nil)...)
+
 	r := s.reader(t, io.LimitReader(&endless{}, size))
 	defer r.Close()
 	frames, err := io.ReadAll(r)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, stored := range map[string][]byte{"many frames": frames, "one frame": oneFrame} {
 		var n int64
 		got := allocated(func() { n, err = io.Copy(io.Discard, s.open(t, bytes.NewReader(stored))) })

@@ -20,6 +20,7 @@ func FuzzOpen(f *testing.F) {
 		{Compression: seal.None}, {Compression: seal.Zstd},
 		{Compression: seal.None, Encrypted: true}, {Compression: seal.Zstd, Encrypted: true},
 	}
+
 	for kind, format := range formats {
 		s := sealer{options: seal.Options{Compression: format.Compression}}
 		if format.Encrypted {
@@ -34,12 +35,14 @@ func FuzzOpen(f *testing.F) {
 			f.Add(uint8(kind), stored[:len(stored)/2])
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, kind uint8, stored []byte) {
 		format := formats[int(kind)%len(formats)]
 		s := sealer{options: seal.Options{Compression: format.Compression}, ids: ids}
 		if format.Encrypted {
 			s.options.Recipients = to
 		}
+
 		o := s.open(t, bytes.NewReader(stored))
 		var n int64
 		var err error

@@ -73,6 +73,7 @@ func TestFilesOfIdentities(t *testing.T) {
 	rounds.FullOnly(t)
 	pairs := keyPairs(t)
 	native, hybrid := pairs["native"], pairs["post-quantum"]
+
 	for name, content := range map[string]string{
 		"one":                native.identity,
 		"as age-keygen does": "# created: 2026-11-20T00:00:00Z\n# public key: " + native.recipient + "\n" + native.identity,
@@ -86,6 +87,7 @@ func TestFilesOfIdentities(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, plain, err)
 		}
 	}
+
 	ids := identities(t, pairs["ssh-ed25519"].identity)
 	expect.NoError(t, ids.AddFile(keyFile(t, native.identity), nil))
 	if ids.Len() != 2 {
@@ -177,6 +179,7 @@ func TestPassphraseIsNotAskedForNeedlessly(t *testing.T) {
 	native, err := age.GenerateX25519Identity()
 	expect.NoError(t, err)
 	stored := to(t, recipients(t, native.Recipient().String()))
+
 	for kind, l := range lockedFiles(t) {
 		p := &person{answer: "correct horse"}
 		ids := new(seal.Identities)
@@ -185,6 +188,7 @@ func TestPassphraseIsNotAskedForNeedlessly(t *testing.T) {
 			_, err := with(t, stored, ids)
 			wantNoIdentity(t, err)
 		}
+
 		expect.NoError(t, ids.AddFile(keyFile(t, native.String()), p.passphrase))
 		if plain, err := with(t, stored, ids); err != nil || plain != secretText {
 			t.Errorf("%s: %q, %v", kind, plain, err)
@@ -303,6 +307,7 @@ func TestInvalidEncryptedIdentityFiles(t *testing.T) {
 	key, err := age.GenerateX25519Identity()
 	expect.NoError(t, err)
 	whole := encrypted(t, pair.identity, "correct horse", false)
+
 	for name, c := range map[string]struct{ content, want string }{
 		"to a recipient":    {encryptedTo(t, pair.identity, true, key.Recipient()), "not with a passphrase"},
 		"cut short":         {whole[:len(whole)-5], "damaged"},

@@ -106,6 +106,7 @@ func TestEachOfSeveralRecipientsOpens(t *testing.T) {
 	if all.Len() != 3 {
 		t.Errorf("%d recipients, want 3", all.Len())
 	}
+
 	stored := to(t, all)
 	for kind, pair := range pairs {
 		plain, err := with(t, stored, identities(t, pair.identity))

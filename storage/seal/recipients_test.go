@@ -63,6 +63,7 @@ func TestInvalidRecipients(t *testing.T) {
 	expect.NoError(t, err)
 	short, err := rsa.GenerateKey(rand.Reader, 1024)
 	expect.NoError(t, err)
+
 	for name, c := range map[string]struct{ recipient, want string }{
 		"a passphrase":              {"hunter2 hunter2", "unknown or malformed"},
 		"a changed character":       {native[:20] + "b" + native[21:len(native)-1] + "b", "malformed recipient"},
@@ -136,6 +137,7 @@ func TestInvalidRecipientsFiles(t *testing.T) {
 func TestPostQuantumRecipientsAreNotMixed(t *testing.T) {
 	pairs := keyPairs(t)
 	hybrid := pairs["post-quantum"].recipient
+
 	for kind, pair := range pairs {
 		if kind == "post-quantum" {
 			continue
@@ -148,6 +150,7 @@ func TestPostQuantumRecipientsAreNotMixed(t *testing.T) {
 			expect.Equal(t, kind+" and post-quantum: recipients", r.Len(), 1)
 		}
 	}
+
 	other, err := age.GenerateHybridIdentity()
 	expect.NoError(t, err)
 	both := recipients(t, hybrid, other.Recipient().String())

@@ -267,9 +267,11 @@ func TestMaxSizeIsAnUpperBound(t *testing.T) {
 		}
 	}
 	all[".zst.age to many"] = many
+
 	largest := all[".age"]
 	largest.options.Recipients = recipients(t, largestRSA(t))
 	all[".age to the largest key"] = largest
+
 	for name, s := range all {
 		for _, n := range rounds.Of([]int{0, 1, 64 << 10, 64<<10 + 1, 1 << 20, 1<<20 + 1, 2<<20 + 5}, []int{0, 1<<20 + 1}) {
 			for _, level := range rounds.Of([]int{1, 22}, []int{1}) {

@@ -74,6 +74,7 @@ func deleteListed(t testing.TB, s storage.Store) {
 	for _, key := range want {
 		put(t, s, key, strings.NewReader(key))
 	}
+
 	var listed []string
 	for o, err := range s.List(t.Context(), "dir/") {
 		if err != nil {
@@ -82,6 +83,7 @@ func deleteListed(t testing.TB, s storage.Store) {
 		listed = append(listed, o.Key)
 		remove(t, s, o.Key)
 	}
+
 	if !slices.Equal(listed, want) {
 		t.Errorf("listed: %q; want %q", listed, want)
 	}
@@ -96,6 +98,7 @@ func deleteAtOnce(t testing.TB, s storage.Store) {
 	for i := 0; i < keys; i += 2 {
 		put(t, s, old(i), content(byte(i), 1000))
 	}
+
 	errs := make([]error, 2*keys)
 	inParallel(2*keys, func(i int) {
 		if i < keys {
@@ -104,6 +107,7 @@ func deleteAtOnce(t testing.TB, s storage.Store) {
 			errs[i] = s.Put(t.Context(), fresh(i-keys), content(byte(i), 1000))
 		}
 	})
+
 	for i, err := range errs {
 		if err != nil {
 			t.Errorf("delete or put %d: %v", i, err)

@@ -188,6 +188,7 @@ func TestHangUntilTheContextEnds(t *testing.T) {
 	s := storagetest.NewFaulty(below)
 	began := make(chan struct{})
 	s.On(storagetest.Any, 0, storagetest.Hang(func() { began <- struct{}{} }))
+
 	for op, call := range map[storagetest.Op]func(ctx context.Context) error{
 		storagetest.Put:    func(ctx context.Context) error { return s.Put(ctx, "new", strings.NewReader("content")) },
 		storagetest.Delete: func(ctx context.Context) error { return s.Delete(ctx, "key") },
@@ -206,16 +207,19 @@ func TestHangUntilTheContextEnds(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- call(ctx) }()
 		<-began
+
 		select {
 		case err := <-ended:
 			t.Errorf("%s returned %v before its context ended", op, err)
 		default:
 		}
+
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v; want %v", op, err, context.Canceled)
 		}
 	}
+
 	if keys, err := keysOf(t, below); !slices.Equal(keys, []string{"key"}) || err != nil {
 		t.Errorf("the store below has %q, %v; want only key", keys, err)
 	}

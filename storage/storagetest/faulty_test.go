@@ -34,6 +34,7 @@ func TestFailEachOperationInTurn(t *testing.T) {
 		}
 		return failed
 	}
+
 	counting := storagetest.NewFaulty(openDir(t))
 	if failed := run(counting); failed != "" {
 		t.Fatalf("without a fault: %s", failed)
@@ -43,6 +44,7 @@ func TestFailEachOperationInTurn(t *testing.T) {
 			t.Errorf("count of %s is %d, want %d", op, n, want)
 		}
 	}
+
 	for i, want := range []string{"put a: the disk is on fire; open a: no such object; ", "put b: the disk is on fire; ", "open a: the disk is on fire; ", "delete b: the disk is on fire; ", "list: the disk is on fire; "} {
 		s := storagetest.NewFaulty(openDir(t))
 		s.On(storagetest.Any, i+1, storagetest.Fail(errDisk))

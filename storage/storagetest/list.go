@@ -94,6 +94,7 @@ func listPages(t testing.TB, s storage.Store) {
 	for i := range keys {
 		keys[i] = fmt.Sprintf("pages/%d/%d", i%3, i)
 	}
+
 	const putters = 16
 	var failed atomic.Pointer[error]
 	inParallel(putters, func(p int) {
@@ -106,6 +107,7 @@ func listPages(t testing.TB, s storage.Store) {
 	if err := failed.Load(); err != nil {
 		t.Fatalf("put: %v", *err)
 	}
+
 	slices.Sort(keys)
 	for _, prefix := range []string{"", "pages/", "pages/1", "pages/2/1", "pages/2/1232", "pages/3"} {
 		var want []entry
@@ -114,6 +116,7 @@ func listPages(t testing.TB, s storage.Store) {
 				want = append(want, entry{key, int64(len(key))})
 			}
 		}
+
 		listed := list(t, s, prefix)
 		if len(listed) != len(want) {
 			t.Errorf("list %q: got %d objects, want %d", prefix, len(listed), len(want))

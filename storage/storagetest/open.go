@@ -44,6 +44,7 @@ func cancelledRead(t testing.TB, s storage.Store) {
 	put(t, s, aKey, content(1, size))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	r, err := s.Open(ctx, aKey)
 	if err != nil {
 		t.Fatalf("open: %v", err)
@@ -52,9 +53,11 @@ func cancelledRead(t testing.TB, s storage.Store) {
 	if _, err := io.CopyN(io.Discard, r, 1000); err != nil {
 		t.Fatalf("read: %v", err)
 	}
+
 	cancel()
 	n, err := io.Copy(io.Discard, r)
 	n += 1000
+
 	if err == nil && n != size {
 		t.Errorf("read after cancel: got %d bytes and no error, want all %d bytes", n, size)
 	}

@@ -29,15 +29,18 @@ func rangesOfAnObject(t testing.TB, s storage.Store) {
 	if !ok {
 		return
 	}
+
 	const size = 2*part + 5
 	put(t, s, aKey, content(1, size))
 	all, _ := io.ReadAll(content(1, size)) // it never fails
+
 	for _, at := range []struct{ offset, length int64 }{{0, size}, {0, 1}, {size - 1, 1}, {part - 3, 7}, {part, part + 5}} {
 		got := make([]byte, at.length)
 		if err := ranger.ReadRange(t.Context(), aKey, got, at.offset); err != nil || !bytes.Equal(got, all[at.offset:at.offset+at.length]) {
 			t.Errorf("%d bytes from %d on are wrong: %v", at.length, at.offset, err)
 		}
 	}
+
 	for _, offset := range []int64{size - 1, size, 2 * size} {
 		if err := ranger.ReadRange(t.Context(), aKey, make([]byte, 2), offset); err == nil {
 			t.Errorf("2 bytes from %d on: no error, and the object has %d", offset, size)
@@ -46,6 +49,7 @@ func rangesOfAnObject(t testing.TB, s storage.Store) {
 	if err := ranger.ReadRange(t.Context(), "missing", make([]byte, 2), 0); !errors.Is(err, storage.ErrNotExist) {
 		t.Errorf("a part of a missing object: %v; want %v", err, storage.ErrNotExist)
 	}
+
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := ranger.ReadRange(cancelled, aKey, make([]byte, 2), 0); !errors.Is(err, context.Canceled) {
@@ -71,6 +75,7 @@ func nothingLeftOver(t testing.TB, s storage.Store) {
 	if !ok {
 		return
 	}
+
 	nothing := func(when string) {
 		t.Helper()
 		left, err := sweeper.Leftovers(t.Context(), time.Now().Add(skew))
@@ -81,19 +86,23 @@ func nothingLeftOver(t testing.TB, s storage.Store) {
 			t.Errorf("%s %s is left, of %v", when, l.Name, l.Since)
 		}
 	}
+
 	nothing("in a fresh store")
 	put(t, s, aKey, content(1, 2*part))
 	nothing("after a put")
+
 	if err := s.Put(t.Context(), aKey, content(2, 2*part)); !errors.Is(err, storage.ErrExist) {
 		t.Errorf("second put: %v; want %v", err, storage.ErrExist)
 	}
 	nothing("after a refused put")
+
 	for _, n := range []int64{0, 1, 2*part + 1} {
 		if err := s.Put(t.Context(), "other/"+aKey, failing(n)); !errors.Is(err, errReader) {
 			t.Errorf("put from a reader that fails: %v; want %v", err, errReader)
 		}
 		nothing("after a failed put")
 	}
+
 	remove(t, s, aKey)
 	nothing("after a delete")
 }
@@ -105,6 +114,7 @@ func datedByItsClock(t testing.TB, s storage.Store) {
 	if !ok {
 		return
 	}
+
 	tell := func() time.Time {
 		t.Helper()
 		now, err := clock.Now(t.Context())
@@ -113,10 +123,12 @@ func datedByItsClock(t testing.TB, s storage.Store) {
 		}
 		return now
 	}
+
 	before := tell()
 	if listed := list(t, s, ""); len(listed) > 0 {
 		t.Errorf("Now leaves %v", listed)
 	}
+
 	put(t, s, aKey, strings.NewReader("content"))
 	after := tell()
 	for o, err := range s.List(t.Context(), "") {

@@ -98,6 +98,7 @@ func oneWinner(t testing.TB, s storage.Store) {
 	inParallel(racers, func(i int) {
 		errs[i] = s.Put(t.Context(), aKey, content(byte(i), size))
 	})
+
 	winner := -1
 	for i, err := range errs {
 		switch {
@@ -109,6 +110,7 @@ func oneWinner(t testing.TB, s storage.Store) {
 			t.Errorf("put %d: %v; want %v", i, err, storage.ErrExist)
 		}
 	}
+
 	if winner < 0 {
 		t.Fatal("no put has won")
 	}

@@ -51,6 +51,7 @@ func StartEntra(t testing.TB, ca *pkitest.CA) *Entra {
 	routes.HandleFunc("GET /managed", func(w http.ResponseWriter, r *http.Request) {
 		e.grant(w, r, r.Header.Get("X-Identity-Header") == identityHeader)
 	})
+
 	server := httptest.NewUnstartedServer(routes)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Pair(t, "entra")}, MinVersion: tls.VersionTLS12}
 	e.URL = "https://" + server.Listener.Addr().String()

@@ -76,6 +76,7 @@ func Start(t testing.TB, path string) *Server {
 		t.Fatal(err)
 	}
 	defer log.Close()
+
 	cmd := exec.Command(path, "--blobHost", "127.0.0.1", "--blobPort", "0", "--location", s.CA.Dir, "--disableTelemetry", "--silent",
 		"--oauth", "basic", "--cert", filepath.Join(s.CA.Dir, "server.crt"), "--key", filepath.Join(s.CA.Dir, "server.key"))
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "AZURITE_ACCOUNTS="+Account+":"+Key), log, log
@@ -84,6 +85,7 @@ func Start(t testing.TB, path string) *Server {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
+
 	s.Endpoint = endpointIn(t, log.Name(), ended)
 	if _, err := s.Client(t).Create(t.Context(), nil); err != nil {
 		t.Fatal(err)

@@ -51,6 +51,7 @@ func StartCeph(t testing.TB) *Server {
 	need.Installed(t, "test-ceph", "ceph-mon", "ceph-osd", "radosgw")
 	s, monitor := newServer(t), "v2:127.0.0.1:"+freePort(t)
 	config := "CEPH_CONF=" + s.write(t, "ceph.conf", fmt.Sprintf(cephConfig, s.ca.Dir, monitor, s.address()))
+
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	prepare := func(name string, args ...string) {
@@ -60,13 +61,16 @@ func StartCeph(t testing.TB) *Server {
 			t.Fatalf("%s: %v\n%s%s", name, err, out, s.log)
 		}
 	}
+
 	s.dir(t, "osd")
 	prepare("monmaptool", "--create", "--fsid", cephClusterID, "--addv", "a", "["+monitor+"]", s.file("monmap"))
 	prepare("ceph-mon", "--mkfs", "-i", "a", "--monmap", s.file("monmap"))
 	s.run(t, exec.Command("ceph-mon", "-f", "-i", "a"), config)
+
 	prepare("ceph", "osd", "new", cephOSDID)
 	prepare("ceph-osd", "--mkfs", "-i", "0", "--osd-uuid", cephOSDID)
 	s.run(t, exec.Command("ceph-osd", "-f", "-i", "0"), config)
+
 	prepare("radosgw-admin", "user", "create", "--uid=root", "--display-name=root", "--access-key="+s.AccessKey, "--secret="+s.SecretKey)
 	s.run(t, exec.Command("radosgw", "-f"), config)
 	s.waitUntil(t, s.stores)

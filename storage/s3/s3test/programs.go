@@ -69,6 +69,7 @@ func StartSeaweedFS(t testing.TB, path string) *Server {
 		"-master.telemetry=false", "-master.peers=none", "-volume.max=100", "-volume.minFreeSpace=100MiB",
 		"-s3", "-s3.port.iceberg=0", "-s3.cert.file="+s.file(certFile), "-s3.key.file="+s.file(keyFile),
 		"-s3.config="+s.write(t, "users.json", fmt.Sprintf(seaweedUsers, s.AccessKey, s.SecretKey)))
+
 	_, public, _ := strings.Cut(s.address(), ":")
 	for part, port := range map[string]string{"master": freePort(t), "volume": freePort(t), "filer": freePort(t), "s3": public} {
 		grpc := freePort(t)
@@ -78,6 +79,7 @@ func StartSeaweedFS(t testing.TB, path string) *Server {
 			_ = os.Remove("/tmp/seaweedfs-" + part + "-grpc-" + grpc + ".sock")
 		})
 	}
+
 	s.run(t, cmd)
 	s.waitUntil(t, s.stores)
 	return s
