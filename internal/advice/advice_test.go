@@ -33,6 +33,7 @@ func TestNoOtherPackageWritesALine(t *testing.T) {
 	line := regexp.MustCompile(`etcdha member (add|remove|replace|apply|promote|update|move-leader)( [-%A-Z]| ?["` + "`" + `]$)`)
 	beginning := regexp.MustCompile(`^"etcdha member "$|^"member (add|remove|replace|apply) -`)
 	files, checked := token.NewFileSet(), 0
+
 	err := filepath.WalkDir("../..", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -42,11 +43,13 @@ func TestNoOtherPackageWritesALine(t *testing.T) {
 		case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
+
 		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		checked++
+
 		ast.Inspect(file, func(n ast.Node) bool {
 			s, ok := n.(*ast.BasicLit)
 			isLine := ok && (line.MatchString(s.Value) || beginning.MatchString(s.Value))
@@ -57,6 +60,7 @@ func TestNoOtherPackageWritesALine(t *testing.T) {
 		})
 		return nil
 	})
+
 	if err != nil || checked < 100 {
 		t.Errorf("checked %d files: %v", checked, err)
 	}

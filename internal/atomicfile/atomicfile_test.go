@@ -29,6 +29,7 @@ func TestCommitReplacesAtomically(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
+
 	if err := f.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -36,6 +37,7 @@ func TestCommitReplacesAtomically(t *testing.T) {
 	if data, err := io.ReadAll(old); string(data) != "old" || err != nil {
 		t.Errorf("a reader that has opened the old file gets %q, %v", data, err)
 	}
+
 	f.Abort() // deferred, as a rule
 	holds(t, path, "new and longer")
 	if err := f.Commit(); err == nil {

@@ -49,11 +49,13 @@ func TestKilledWriterLeavesNothing(t *testing.T) {
 	if err := writer.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	said, err := bufio.NewReader(stdout).ReadString('\n')
 	if said != "written, error: <nil>\n" {
 		t.Errorf("the writer says %q, %v", said, err)
 	}
 	alone(t, path) // the temporary file has no name before the kill, either
+
 	if err := writer.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -61,6 +63,7 @@ func TestKilledWriterLeavesNothing(t *testing.T) {
 	if status, ok := writer.ProcessState.Sys().(syscall.WaitStatus); !ok || status.Signal() != syscall.SIGKILL {
 		t.Errorf("the writer ended with %v", writer.ProcessState)
 	}
+
 	holds(t, path, "old")
 	alone(t, path)
 }

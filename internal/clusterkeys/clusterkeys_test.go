@@ -30,6 +30,7 @@ func TestKeysAreJudgedByTheirContent(t *testing.T) {
 	other, otherKey := newCA(t)
 	windows := append([]byte("\ufeff"), bytes.ReplaceAll(key, []byte("\n"), []byte("\r\n"))...)
 	type files = map[string][]byte
+
 	for name, c := range map[string]struct {
 		files files
 		want  Set

@@ -21,6 +21,7 @@ func TestWhatIsLeftFree(t *testing.T) {
 	claim := Disk{device: 5, kind: ext4, blocks: 2, Size: 1 << 30, Free: 1 << 29}
 	node := &host{etcd: []etcdDisk{{Disk: root}}, kubelet: []Disk{root}}
 	pod := &host{kubelet: []Disk{container}, isEtcdHidden: true}
+
 	for name, c := range map[string]struct {
 		host                *host
 		disk                Disk
@@ -38,6 +39,7 @@ func TestWhatIsLeftFree(t *testing.T) {
 		d := c.host.describe(c.disk)
 		for p, kept := range map[Priority]int64{Routine: c.routine, Deferrable: c.deferrable, Urgent: 0} {
 			fits, exceeds := d.check(p, d.Free-kept), d.check(p, d.Free-kept+1)
+
 			what := fmt.Sprintf("%s, priority %d", name, p)
 			if fits != nil {
 				t.Errorf("%s: got %v for a size that fits, want no error", what, fits)

@@ -29,6 +29,7 @@ const rootPassword = "hunter2"
 func TestPermissionErrors(t *testing.T) {
 	endpoint := etcdtest.Start(t, nil)
 	enableAuth(t, endpoint)
+
 	as := func(user, password string) etcdclient.Config {
 		return etcdclient.Config{User: user, Password: password, DialTimeout: 20 * time.Second}
 	}
@@ -47,6 +48,7 @@ func TestPermissionErrors(t *testing.T) {
 	oldLogin := func(ctx context.Context, c *clientv3.Client) error {
 		return get(metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, "expired.7"), c)
 	}
+
 	for _, c := range []struct {
 		name         string
 		config       etcdclient.Config
@@ -89,9 +91,11 @@ func TestLoginWithoutQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
+
 	if _, err := client.MemberAdd(t.Context(), []string{"http://" + refusing(t)}); err != nil { // one of two members has no quorum
 		t.Fatal(err)
 	}
+
 	config.DialTimeout = time.Second // a login that was sent to the last leader gets no answer
 	wait.Until(t, "a login fails for the lack of a quorum", func(context.Context) error {
 		var second *clientv3.Client
@@ -100,6 +104,7 @@ func TestLoginWithoutQuorum(t *testing.T) {
 		}
 		return wait.That(errors.Is(err, etcdclient.ErrLoginNeedsQuorum), "error %v", err)
 	})
+
 	if reason := reasonOf(err, endpoint); reason != "the member has no leader, and password logins do not work without quorum" {
 		t.Errorf("the reason is %q", reason)
 	}
@@ -174,6 +179,7 @@ func TestExplainKeepsTheCause(t *testing.T) {
 	if err := etcdclient.Explain("here", nil); err != nil {
 		t.Errorf("nil is explained by %v", err)
 	}
+
 	noHost := &net.DNSError{Err: "no such host", Name: "etcd.invalid", IsNotFound: true}
 	noSpace := status.Error(codes.ResourceExhausted, "etcdserver: mvcc: database space exceeded")
 	for _, c := range []struct {
@@ -195,6 +201,7 @@ func TestExplainKeepsTheCause(t *testing.T) {
 			t.Errorf("%v has lost its cause %v", err, c.cause)
 		}
 	}
+
 	if code := status.Code(etcdclient.Explain("here", noSpace)); code != codes.ResourceExhausted {
 		t.Errorf("the code is now %v", code)
 	}

@@ -24,6 +24,7 @@ func TestDialRefusesInvalidOptions(t *testing.T) {
 	if err := os.WriteFile(garbage, []byte("no PEM"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		name   string
 		config etcdclient.Config
@@ -55,6 +56,7 @@ func TestDialRefusesInvalidOptions(t *testing.T) {
 			}
 		})
 	}
+
 	if _, err := (etcdclient.Config{CACert: missing}).Dial("https://127.0.0.1:2379"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v is not %v", err, fs.ErrNotExist)
 	}

@@ -182,6 +182,7 @@ func ask(t *testing.T, config etcdclient.Config, endpoint string) error {
 		timeout = config.CommandTimeout
 	}
 	config.DialTimeout = timeout
+
 	client, err := config.Dial(endpoint)
 	if err != nil {
 		return err
@@ -190,6 +191,7 @@ func ask(t *testing.T, config etcdclient.Config, endpoint string) error {
 	if !slices.Equal(client.Endpoints(), []string{endpoint}) {
 		t.Errorf("the client has the endpoints %q, want %q alone", client.Endpoints(), endpoint)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})

@@ -44,6 +44,7 @@ func startProxy(t *testing.T, member string) (endpoint string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server := grpc.NewServer()
 	cluster, _ := grpcproxy.NewClusterProxy(zap.NewNop(), client, l.Addr().String(), "")
 	pb.RegisterClusterServer(server, cluster)
@@ -53,5 +54,6 @@ func startProxy(t *testing.T, member string) (endpoint string) {
 		server.Stop()
 		_ = client.Close()
 	})
+
 	return "http://" + l.Addr().String()
 }

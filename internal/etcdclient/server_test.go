@@ -61,6 +61,7 @@ func listen(t *testing.T, serve func(net.Conn)) (addr string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
+
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -73,5 +74,6 @@ func listen(t *testing.T, serve func(net.Conn)) (addr string) {
 			}()
 		}
 	}()
+
 	return l.Addr().String()
 }

@@ -19,9 +19,11 @@ func TestLockExcludesBbolt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if f, err := filelock.Open(name, os.O_RDONLY); !errors.Is(err, unix.EWOULDBLOCK) {
 		t.Errorf("an open db is locked: %v, %v", f, err)
 	}
+
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -30,6 +32,7 @@ func TestLockExcludesBbolt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	if other, err := filelock.Open(name, os.O_RDONLY); !errors.Is(err, unix.EWOULDBLOCK) {
 		t.Errorf("locked twice: %v, %v", other, err)
 	}

@@ -82,6 +82,7 @@ func TestActiveSocketIsNotReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Unix(path); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) == "" {
 		t.Errorf("a second one: %v", err)
 	}
@@ -90,10 +91,12 @@ func TestActiveSocketIsNotReplaced(t *testing.T) {
 	} else {
 		c.Close()
 	}
+
 	l.Close()
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("after the end of the first one: %v", err)
 	}
+
 	again, err := Unix(path)
 	if err != nil {
 		t.Fatal(err)
@@ -108,6 +111,7 @@ func TestReplacedSocketIsNotRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
@@ -116,6 +120,7 @@ func TestReplacedSocketIsNotRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer second.Close()
+
 	first.Close()
 	if c, err := net.Dial("unix", path); err != nil {
 		t.Errorf("the second one: %v", err)
@@ -135,6 +140,7 @@ func TestSocketWithFullBacklogIsNotReplaced(t *testing.T) {
 	if err := errors.Join(syscall.Bind(fd, &syscall.SockaddrUnix{Name: path}), syscall.Listen(fd, 0)); err != nil {
 		t.Fatal(err)
 	}
+
 	for { // until the backlog is full
 		c, err := net.DialTimeout("unix", path, time.Second)
 		if err != nil {
@@ -142,6 +148,7 @@ func TestSocketWithFullBacklogIsNotReplaced(t *testing.T) {
 		}
 		defer c.Close()
 	}
+
 	if _, err := Unix(path); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) == "" {
 		t.Errorf("in its place: %v", err)
 	}
@@ -154,6 +161,7 @@ func TestLongPath(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	tempSuffix := len("/"+tempDirPrefix+"/"+tempSocketName) + tempDirDigits
 	long := filepath.Join(dir, strings.Repeat("d", maxPath-len(dir)-len("/")-tempSuffix))
 	for _, d := range []string{long, long + "d"} {
@@ -161,11 +169,13 @@ func TestLongPath(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	l, err := Unix(filepath.Join(long, "s.sock"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	l.Close()
+
 	if _, err := Unix(filepath.Join(long+"d", "s")); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) == "" {
 		t.Errorf("one byte more: %v", err)
 	}

@@ -33,10 +33,12 @@ func TestView(t *testing.T) {
 	}
 	sound, broken, silent := cert(1, "cp-1", "192.0.2.10"), cert(2, "cp-2", "192.0.2.11"), cert(3, "cp-3", "192.0.2.12")
 	noEtcd, refused := errors.New("not ready: etcd failed"), errors.New("connection refused")
+
 	v := newView("api.example.com", []answer{
 		{cert: silent, err: anonymous.ErrSilent}, {cert: broken}, {cert: sound}, {cert: broken, err: noEtcd},
 		{err: refused}, {cert: sound}, {cert: broken, err: anonymous.ErrSilent},
 	})
+
 	var got []string
 	for _, b := range v.Backends {
 		got = append(got, fmt.Sprintf("%s: %d of %d not ready, %v", strings.Join(b.Names, " "), b.NotReady, b.Connections, b.Err))
@@ -81,12 +83,14 @@ func TestLook(t *testing.T) {
 	}))
 	defer server.Close()
 	address := server.Listener.Addr().String()
+
 	stranger := httptest.NewServer(http.NotFoundHandler()) // without TLS
 	defer stranger.Close()
 	mute := Server{Address: netip.MustParseAddrPort(stranger.Listener.Addr().String())}
 	if got := AskAnonymously(t.Context(), []Server{mute}); got != Unknown {
 		t.Errorf("nobody answers: anonymous clients are %q", got)
 	}
+
 	for _, c := range []struct {
 		status int
 		body   string
@@ -109,6 +113,7 @@ func TestLook(t *testing.T) {
 			t.Errorf("status %d: anonymous clients are %q, expected %q", c.status, got, c.known)
 		}
 	}
+
 	v := Look(t.Context(), mute.Address.String(), 3)
 	expect.Equal(t, "backends of a mute server", len(v.Backends), 0)
 	expect.Equal(t, "unanswered connections to a mute server", v.Unanswered, 3)

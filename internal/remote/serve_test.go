@@ -78,9 +78,11 @@ func TestServe(t *testing.T) {
 	conns, temporary, held := connect(t), filepath.Join(t.TempDir(), "copies"), filepath.Join(t.TempDir(), "held")
 	_, _, err := conns[0].Lock(t.Context(), Holder{Operator: "a", Login: 1})
 	expect.NoError(t, errors.Join(err, conns[0].TempDir(t.Context(), temporary)))
+
 	if other, isLocked, err := conns[1].Lock(t.Context(), Holder{Operator: "a", Login: 2}); isLocked || other.Login != 1 {
 		t.Errorf("the host was not recognized under its other name: %+v, %v", other, err)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	_, err = conns[0].Run(ctx, scripts("flock "+held+" sh -c 'echo waiting >&2; sleep 1000'"), func(line string) {
@@ -88,6 +90,7 @@ func TestServe(t *testing.T) {
 			cancel()
 		}
 	})
+
 	if _, isLocked, _ := conns[1].Lock(t.Context(), Holder{Operator: "b"}); !isLocked || !errors.Is(err, context.Canceled) {
 		t.Fatalf("the lock was not released after %v", err)
 	}

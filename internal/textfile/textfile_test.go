@@ -28,6 +28,7 @@ func TestFormsOfACertificate(t *testing.T) {
 	replaced := func(old, new string) func([]byte) []byte {
 		return func(data []byte) []byte { return bytes.ReplaceAll(data, []byte(old), []byte(new)) }
 	}
+
 	for name, form := range map[string]func([]byte) []byte{
 		"PEM":                       func(data []byte) []byte { return data },
 		"DER":                       der,

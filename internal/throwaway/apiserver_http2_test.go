@@ -21,6 +21,7 @@ func TestAPIServerThatPrefersHTTP2(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	client, err := c.adminClient()
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +31,7 @@ func TestAPIServerThatPrefersHTTP2(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	if body, err := io.ReadAll(response.Body); string(body) != "ok" {
 		t.Errorf("got %q, %v", body, err)
 	}

@@ -119,6 +119,7 @@ func isPrivate(t *testing.T, dir string) {
 		if err != nil {
 			return err
 		}
+
 		seen[filepath.Base(name)] = true
 		want := fs.FileMode(0o600)
 		if d.IsDir() {
@@ -132,6 +133,7 @@ func isPrivate(t *testing.T, dir string) {
 	if err != nil {
 		t.Error(err)
 	}
+
 	for _, name := range []string{"member.key", "client.key", "ca.crt", "lock", "m3", "etcd.yaml", "etcd.log", "data", "db"} {
 		if !seen[name] {
 			t.Errorf("%s is missing", name)
@@ -207,6 +209,7 @@ func TestMemberThatNeverServes(t *testing.T) {
 	o := options(t.TempDir(), 1)
 	o.Command = []string{"/bin/sh", "-c", `exec tail -f -- /dev/null "$0"`}
 	c := newCluster(t, o)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	started := make(chan error)
 	go func() { started <- c.Start(ctx) }()
@@ -214,10 +217,12 @@ func TestMemberThatNeverServes(t *testing.T) {
 		pids := membersOf(c.Dir)
 		return wait.That(len(pids) == 1, "the processes are %v", pids)
 	})
+
 	cancel()
 	if err := <-started; !errors.Is(err, context.Canceled) || !strings.HasPrefix(err.Error(), "wait for a leader: context canceled") {
 		t.Errorf("start: %v; want %v", err, context.Canceled)
 	}
+
 	if err := c.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
@@ -239,12 +244,14 @@ func TestInitialCluster(t *testing.T) {
 			}
 		}
 	}
+
 	if is := c.InitialCluster(); is != strings.Join(want, ",") {
 		t.Errorf("initial cluster is %s, want %s", is, want)
 	}
 	if len(urls) != 6 {
 		t.Errorf("the members share addresses: %v", urls)
 	}
+
 	if err := c.Close(); err != nil {
 		t.Errorf("Close before Start: %v", err)
 	}

@@ -21,14 +21,17 @@ func TestDirIsPrivateAndTemporary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	fi, err := os.Stat(d.Path)
 	expect.NoError(t, err)
 	expect.Equal(t, "mode", fi.Mode(), fs.ModeDir|0o700)
 	expect.Equal(t, "parent directory", filepath.Dir(d.Path), parent)
+
 	writeFiles(t, d.Path, "secret", "m1/data/member/snap/db")
 	if removed := throwaway.Sweep(parent); len(removed) > 0 {
 		t.Errorf("swept %q, which is in use", removed)
 	}
+
 	if err := d.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
@@ -66,10 +69,12 @@ func TestSweep(t *testing.T) {
 	if err := os.Symlink(outside, filepath.Join(parent, prefix+"link")); err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{filepath.Join(parent, prefix+"dead"), filepath.Join(parent, prefix+"half-removed")}
 	if removed := throwaway.Sweep(parent); !slices.Equal(removed, want) {
 		t.Errorf("swept %q, want %q", removed, want)
 	}
+
 	left := []string{prefix + "file", prefix + "link", prefix + "moving-in", "other"}
 	if is := names(t, parent); !slices.Equal(is, left) {
 		t.Errorf("files: %q, want %q", is, left)

@@ -108,6 +108,7 @@ func connect(conn net.Conn) {
 	if err != nil || req.Method != http.MethodConnect {
 		return
 	}
+
 	peer, err := net.Dial("tcp", strings.Replace(req.Host, throwaway.PeerAddress, "127.0.0.1", 1))
 	if err != nil {
 		return
@@ -116,6 +117,7 @@ func connect(conn net.Conn) {
 	if _, err := io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n"); err != nil {
 		return
 	}
+
 	go func() {
 		_, _ = io.Copy(peer, reader)
 		_ = peer.Close()

@@ -59,6 +59,7 @@ func listensNowhereElse(t *testing.T, c *throwaway.Cluster) {
 			}
 		}
 	}
+
 	for _, m := range c.Members {
 		for _, u := range []string{m.ClientURL, m.PeerURL} {
 			port, err := strconv.Atoi(u[strings.LastIndex(u, ":")+1:])
@@ -68,6 +69,7 @@ func listensNowhereElse(t *testing.T, c *throwaway.Cluster) {
 			want = append(want, fmt.Sprintf("0100007F:%04X", port)) // 127.0.0.1 as /proc writes it here
 		}
 	}
+
 	slices.Sort(is)
 	slices.Sort(want)
 	if !slices.Equal(is, want) {
@@ -80,6 +82,7 @@ func listeningSockets(t *testing.T) map[string]string {
 	t.Helper()
 	const address, state, inode, listens = 1, 3, 9, "0A"
 	found := map[string]string{}
+
 	for _, table := range []string{"tcp", "tcp6"} {
 		data, err := os.ReadFile("/proc/net/" + table)
 		if os.IsNotExist(err) {
@@ -88,6 +91,7 @@ func listeningSockets(t *testing.T) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for line := range strings.Lines(string(data)) {
 			if f := strings.Fields(line); f[state] == listens {
 				found["socket:["+f[inode]+"]"] = f[address]

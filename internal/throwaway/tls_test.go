@@ -29,6 +29,7 @@ func servesOverTLSAlone(t *testing.T, c *throwaway.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, m := range c.Members {
 		for _, u := range []string{m.ClientURL, m.PeerURL} {
 			if status, body, err := get(t, u, &tls.Config{RootCAs: cas, Certificates: []tls.Certificate{client}}); status != http.StatusOK || !strings.Contains(body, "etcdserver") {

@@ -22,6 +22,7 @@ func newDataDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	files := datadir.In(dir)
+
 	ids, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(uint64(0xbeef)), ClusterID: new(uint64(1))})
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(files.DB), 0o700)
@@ -39,6 +40,7 @@ func newDataDir(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return dir
 }
 
@@ -47,9 +49,11 @@ func TestOwner(t *testing.T) {
 	if owner, err := files.Owner(); err != nil || owner != (datadir.Owner{Member: 0xbeef, Cluster: 1}) {
 		t.Errorf("owner %x, %v", owner, err)
 	}
+
 	if owner, err := datadir.In(t.TempDir()).Owner(); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("an empty directory belongs to %x, %v", owner, err)
 	}
+
 	logs, err := filepath.Glob(filepath.Join(files.WAL, "*.wal"))
 	if err != nil || len(logs) != 1 {
 		t.Fatalf("%v, %v", logs, err)

@@ -17,6 +17,7 @@ func TestRunning(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := exec.Command("cat") // until its input ends
 	for _, name := range append(logs, want.DB) {
 		f, err := os.Open(name)
@@ -35,9 +36,11 @@ func TestRunning(t *testing.T) {
 	for _, f := range cmd.ExtraFiles {
 		_ = f.Close()
 	}
+
 	if !found(want) {
 		t.Errorf("%s is not among the files of running processes", dir)
 	}
+
 	_ = input.Close()
 	if err := cmd.Wait(); err != nil {
 		t.Fatal(err)

@@ -23,15 +23,18 @@ func TestUsersCannotChooseFilesOfRoot(t *testing.T) {
 	for name, target := range map[string]string{"user-link": "private", "link": root + "/user-link", "user-dir": ".", "user-own": "user-key"} {
 		expect.NoError(t, os.Symlink(target, filepath.Join(root, name)))
 	}
+
 	byName := func(info fs.FileInfo) int { // only root could change owners
 		if private, _ := os.Stat(root + "/private"); os.SameFile(info, private) {
 			return 0
 		}
 		return strings.Count(info.Name(), "user-")
 	}
+
 	args := "--kube-apiserver-arg=audit-policy-file=/link /user-config /user-dir/private /user-own /shared /commented /last"
 	files, omitted := ofInstaller(root, &installer.Installer{Server: installer.Server{Args: strings.Fields(args)}},
 		&userPolicy{ownerOf: byName})
+
 	if got, want := strings.Join(files, " "), "/user-config /user-key /user-large /user-own /shared /commented /last"; got != want {
 		t.Errorf("kept %s, want %s", got, want)
 	}

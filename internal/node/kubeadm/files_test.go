@@ -125,9 +125,11 @@ func TestLinkToNowhere(t *testing.T) {
 	if err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --audit-policy-file=]}]}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, _, err := Files(root); err != nil || len(got) > 0 {
 		t.Errorf("an empty flag: %q, %v", got, err)
 	}
+
 	if err := os.Symlink(root+"/mnt/ca.key", root+dir+"/pki/ca.key"); err != nil {
 		t.Fatal(err)
 	}
@@ -135,6 +137,7 @@ func TestLinkToNowhere(t *testing.T) {
 		!strings.Contains(err.Error(), "a symlink whose target is missing: stat "+root+dir+"/pki/ca.key") {
 		t.Errorf("a link: %q, %v", got, err)
 	}
+
 	if err := os.WriteFile(root+dir+"/pki/sa.key", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -24,10 +24,12 @@ func TestFilesNamedByFiles(t *testing.T) {
 	if err := os.WriteFile(program, []byte("\x7fELF\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	kept, omitted, err := Files(root)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got strings.Builder
 	for _, name := range kept {
 		got.WriteString("kept    " + strings.TrimPrefix(name, root) + "\n")

@@ -72,9 +72,11 @@ func TestProcessTable(t *testing.T) {
 		must.Do(os.WriteFile(filepath.Join(proc, dir, "cmdline"), []byte(cmdline), 0o600))
 	}
 	must.Do(os.Symlink("/nowhere", filepath.Join(proc, "4"))) // as of an ended process
+
 	if pid := kubeprocess.Find(proc, kubeprocess.IsAPIServer); pid != "" {
 		t.Errorf("found process %s", pid)
 	}
+
 	for _, command := range []string{
 		"kube-apiserver", "/usr/local/bin/kube-apiserver\x00--etcd-servers=x\x00",
 		"/opt/kubernetes/kube-apiserver-1.30.2\x00--etcd-servers=x\x00", "/hyperkube\x00kube-apiserver\x00--etcd-servers=x\x00",
@@ -85,6 +87,7 @@ func TestProcessTable(t *testing.T) {
 			t.Errorf("%q: found process %q", command, pid)
 		}
 	}
+
 	if pid := kubeprocess.Find(filepath.Join(proc, "missing"), kubeprocess.IsAPIServer); pid != "" {
 		t.Errorf("found process %s on a system without a process table", pid)
 	}

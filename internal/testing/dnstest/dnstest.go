@@ -38,10 +38,12 @@ func parseRecord(line string) (r dnsmessage.Resource, err error) {
 	if len(fields) < 3 {
 		return r, errors.New("want a name, a type and data")
 	}
+
 	r.Header.Class = dnsmessage.ClassINET
 	if r.Header.Name, err = dnsmessage.NewName(fields[0]); err != nil {
 		return r, err
 	}
+
 	switch data := strings.Join(fields[2:], " "); fields[1] {
 	case "A":
 		r.Header.Type = dnsmessage.TypeA
@@ -81,10 +83,12 @@ func (z Zone) reply(query []byte) ([]byte, error) {
 	if err := m.Unpack(query); err != nil {
 		return nil, err
 	}
+
 	reply := dnsmessage.Message{
 		Header:    dnsmessage.Header{ID: m.ID, Response: true, Authoritative: true, RCode: dnsmessage.RCodeNameError},
 		Questions: m.Questions,
 	}
+
 	for _, r := range z {
 		if !strings.EqualFold(r.Header.Name.String(), m.Questions[0].Name.String()) {
 			continue

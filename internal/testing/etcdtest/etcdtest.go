@@ -78,6 +78,7 @@ func Start(t testing.TB, change func(*embed.Config)) (clientURL string) {
 	if change != nil {
 		change(c)
 	}
+
 	client := url.URL{Scheme: "http", Host: "127.0.0.1:0"}
 	c.ListenPeerUrls, c.AdvertisePeerUrls = []url.URL{client}, []url.URL{client}
 	if !c.ClientTLSInfo.Empty() {
@@ -85,11 +86,13 @@ func Start(t testing.TB, change func(*embed.Config)) (clientURL string) {
 	}
 	c.ListenClientUrls, c.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
 	c.InitialCluster = c.InitialClusterFromName(c.Name)
+
 	e, err := embed.StartEtcd(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(e.Close)
+
 	select {
 	case <-e.Server.ReadyNotify():
 	case err := <-e.Err():
@@ -97,6 +100,7 @@ func Start(t testing.TB, change func(*embed.Config)) (clientURL string) {
 	case <-time.After(patience):
 		t.Fatal("etcd is not ready")
 	}
+
 	client.Host = e.Clients[0].Addr().String()
 	return client.String()
 }

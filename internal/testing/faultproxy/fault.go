@@ -77,12 +77,14 @@ func (p *Proxy) late(w http.ResponseWriter, r *http.Request, fault Fault) {
 		case <-p.broken:
 		}
 	}
+
 	if r.ContentLength > 0 {
 		last := func(b []byte) (int, error) { wait(); return len(b), nil }
 		r.Body = io.NopCloser(&changing{r: r.Body, at: r.ContentLength - 1, then: last})
 	} else {
 		wait()
 	}
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 	defer cancel()
 	p.forward.ServeHTTP(w, r.WithContext(ctx))
@@ -119,12 +121,14 @@ func (p *Proxy) spoil(w http.ResponseWriter, r *http.Request, fault Fault) {
 	answer := &kept{unheard: unheard{header: http.Header{}}}
 	p.forward.ServeHTTP(answer, r)
 	half := len(answer.body) / 2
+
 	for name, values := range answer.header {
 		w.Header()[name] = values
 	}
 	if r.Method != http.MethodHead {
 		w.Header().Set("Content-Length", strconv.Itoa(len(answer.body)))
 	}
+
 	if kind == CorruptAnswer && len(answer.body) > 0 {
 		answer.body[half] ^= 1
 	}
@@ -135,6 +139,7 @@ func (p *Proxy) spoil(w http.ResponseWriter, r *http.Request, fault Fault) {
 		reset(w)
 		return
 	}
+
 	w.WriteHeader(answer.status)
 	switch kind {
 	case SlowAnswer:

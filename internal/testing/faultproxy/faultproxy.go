@@ -57,6 +57,7 @@ func Start(t testing.TB, endpoint string, transport *http.Transport, cert tls.Ce
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := &Proxy{broken: make(chan struct{}), received: make(chan struct{}, 1)}
 	p.forward = &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -69,6 +70,7 @@ func Start(t testing.TB, endpoint string, transport *http.Transport, cert tls.Ce
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { reset(w) },
 		ErrorLog:     silent,
 	}
+
 	front := httptest.NewUnstartedServer(p)
 	front.Config.ErrorLog = silent
 	front.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}
@@ -80,6 +82,7 @@ func Start(t testing.TB, endpoint string, transport *http.Transport, cert tls.Ce
 		front.Close()
 		transport.CloseIdleConnections()
 	})
+
 	p.Endpoint = front.URL
 	return p
 }
@@ -171,10 +174,12 @@ func (p *Proxy) faultOf(r *http.Request) Fault {
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.underWay.Add(1)
 	defer p.underWay.Done()
+
 	fault := p.faultOf(r)
 	if p.refuses(w, r) {
 		return
 	}
+
 	switch fault.Kind {
 	case None:
 		p.forward.ServeHTTP(w, r)

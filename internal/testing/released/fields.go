@@ -26,6 +26,7 @@ func fields(name string, of reflect.Type, within []reflect.Type) []string {
 		}
 	}
 	within = append(within, of)
+
 	switch {
 	case of.Implements(marshaler) || of.Implements(textMarshaler):
 		return []string{name + " " + written(of)}
@@ -38,6 +39,7 @@ func fields(name string, of reflect.Type, within []reflect.Type) []string {
 	case of.Kind() != reflect.Struct:
 		return []string{name + " " + kind(of)}
 	}
+
 	var all []string
 	for field := range of.Fields() {
 		key, options, _ := strings.Cut(field.Tag.Get("json"), ",")

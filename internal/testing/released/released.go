@@ -25,12 +25,14 @@ func Check(t testing.TB, list string, offered []string) {
 	if first := *add && errors.Is(err, fs.ErrNotExist); err != nil && !first {
 		t.Fatal(err)
 	}
+
 	promised := strings.Split(strings.TrimSuffix(string(data), "\n"), "\n")
 	for _, line := range promised {
 		if line != "" && !slices.Contains(offered, line) {
 			t.Errorf("%s: released, but now missing or changed:\n  %s", list, line)
 		}
 	}
+
 	if !*add || t.Failed() {
 		return
 	}

@@ -33,6 +33,7 @@ func TestReleasedAPI(t *testing.T) {
 	paths := slices.DeleteFunc(strings.Fields(string(goList(t, "-find", "./..."))), outside.MatchString)
 	packages := compile(t, paths)
 	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(packages[path].Export) })
+
 	m := api.Module{Path: module}
 	for _, path := range paths {
 		if packages[path].GoFiles == nil {
@@ -48,6 +49,7 @@ func TestReleasedAPI(t *testing.T) {
 			m.Offered = append(m.Offered, p)
 		}
 	}
+
 	read(t, filepath.Join(root, "go.mod")) // for the cache of go test: a dependency can change a promoted method
 	released.Check(t, list, api.List(m, strings.Split(string(read(t, list)), "\n")))
 }
