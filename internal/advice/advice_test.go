@@ -29,7 +29,7 @@ func TestLines(t *testing.T) {
 }
 
 // A line that another package writes itself misses the next flag that a layout needs.
-func TestNoOtherPackageWritesALine(t *testing.T) {
+func TestOnlyThisPackageBuildsMemberCommands(t *testing.T) {
 	line := regexp.MustCompile(`etcdha member (add|remove|replace|apply|promote|update|move-leader)( [-%A-Z]| ?["` + "`" + `]$)`)
 	beginning := regexp.MustCompile(`^"etcdha member "$|^"member (add|remove|replace|apply) -`)
 	files, checked := token.NewFileSet(), 0

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
-func TestRoomIsCheckedBefore(t *testing.T) {
+func TestCheckReportsMissingSpaceOrDirectory(t *testing.T) {
 	dir := t.TempDir()
 	if err := diskspace.Check(t.Context(), dir, 1, "elsewhere"); err != nil {
 		t.Errorf("a byte: %v", err)

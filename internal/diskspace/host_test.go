@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
-func TestWhatIsLeftFree(t *testing.T) {
+func TestReserveDependsOnDiskAndPriority(t *testing.T) {
 	const nfs, size = 0x6969, 100 << 30
 	root := Disk{device: 1, kind: ext4, blocks: 1, Size: size, Free: size / 2}
 	second, share, container := root, root, root
@@ -76,7 +76,7 @@ func TestWritersShareTheRoom(t *testing.T) {
 	}
 }
 
-func TestSmallWorkLeavesTheMargins(t *testing.T) {
+func TestSmallWritesLeaveRoomForEtcdAndKubelet(t *testing.T) {
 	const size = 100 << 30
 	for name, c := range map[string]struct{ free, left int64 }{
 		"etcd":    {EtcdReserve, walGrowth},
@@ -90,7 +90,7 @@ func TestSmallWorkLeavesTheMargins(t *testing.T) {
 }
 
 // The size of a spool can be unknown. It must not pass the limit in small steps, nor stop before it.
-func TestAGrowingFileStaysSmall(t *testing.T) {
+func TestGrowingFileStopsAtTheLimitForSmallWrites(t *testing.T) {
 	for _, free := range []int64{2 << 20, 330 << 20} {
 		d := Disk{Free: free, Reserve: EtcdReserve}
 		meter := &Meter{check: func(written, need int64) error {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestOneStaleEndpointIsNoRejection(t *testing.T) {
+func TestOneStaleEndpointDoesNotCountAsRejection(t *testing.T) {
 	otherCA := Explain("https://192.0.2.1:2379", x509.UnknownAuthorityError{})
 	booting := Explain("https://192.0.2.2:2379", syscall.ECONNREFUSED)
 	own := Explain("https://127.0.0.1:2379", syscall.ECONNREFUSED)

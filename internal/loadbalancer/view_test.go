@@ -72,7 +72,7 @@ func TestViewWithoutNames(t *testing.T) {
 }
 
 // An apiserver is asked over TLS, without credentials.
-func TestLook(t *testing.T) {
+func TestLookAsksReadyzOverTLSWithoutCredentials(t *testing.T) {
 	status, body := http.StatusOK, "ok"
 	server := http2test.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/readyz" || len(r.TLS.PeerCertificates) > 0 {
@@ -124,7 +124,7 @@ func TestLook(t *testing.T) {
 
 // An apiserver that has just started refuses everybody until it has read the rules of RBAC. That does not count, unless it
 // stays so.
-func TestAskAnApiserverThatStarts(t *testing.T) {
+func TestRefusalOfAStartingAPIServerDoesNotCount(t *testing.T) {
 	asked := 0
 	server := http2test.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if asked++; asked == 1 {

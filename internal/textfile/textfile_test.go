@@ -61,7 +61,7 @@ func TestFormsOfACertificate(t *testing.T) {
 }
 
 // Other files are refused with what they are, and what is needed. Nothing of their content is repeated.
-func TestWhatIsNoCertificate(t *testing.T) {
+func TestInvalidPEMFilesAreExplained(t *testing.T) {
 	cert, key := certificate(t)
 	block, _ := pem.Decode(key)
 	block.Headers = map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES-256-CBC,00"}
@@ -88,7 +88,7 @@ func TestWhatIsNoCertificate(t *testing.T) {
 	}
 }
 
-func TestPasted(t *testing.T) {
+func TestCharactersPastedFromAWebPageAreNamed(t *testing.T) {
 	for text, want := range map[string]string{
 		"--endpoints https://a:1":    "",
 		"--endpoints\u00a0https://a": "a no-break space, perhaps pasted from a web page",

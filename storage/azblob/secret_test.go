@@ -11,7 +11,7 @@ import (
 )
 
 // The values of a Secret that was made with echo or from a file end with a line break.
-func TestValuesEndWithALineBreak(t *testing.T) {
+func TestTrailingNewlinesInVariablesAreIgnored(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("sig") == "word" && r.URL.Path == "/account/backups" {
 			_, _ = fmt.Fprint(w, `<EnumerationResults ContainerName="backups"><Blobs/></EnumerationResults>`)

@@ -60,7 +60,7 @@ func TestInvalidSettings(t *testing.T) {
 }
 
 // Opening a store sends no request, so that these clouds are only named.
-func TestWhereAnAccountIs(t *testing.T) {
+func TestAccountAndEndpointComeFromURLOrEnvironment(t *testing.T) {
 	const key, connection = "AZURE_STORAGE_KEY=a2V5", "AZURE_STORAGE_CONNECTION_STRING="
 	for _, c := range []struct {
 		query, want string

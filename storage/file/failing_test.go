@@ -90,7 +90,7 @@ func (lasting) Lasting() {}
 
 // The last sync hangs until the context is done, and then fails. A lasting object stays, because others may have seen
 // it. Any other object is removed.
-func TestLastingObjectStaysWhenInDoubt(t *testing.T) {
+func TestLastingObjectIsKeptAfterAnUncertainPut(t *testing.T) {
 	for _, lasts := range []bool{true, false} {
 		s, syncs := failing(t, 0, nil)
 		ctx, cancel := context.WithCancel(t.Context())

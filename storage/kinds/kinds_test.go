@@ -38,7 +38,7 @@ func TestOpenADirectory(t *testing.T) {
 }
 
 // A bucket or another host, written as for another tool, does not become a directory of this host.
-func TestPlacesOfOtherTools(t *testing.T) {
+func TestRemotePathsOfOtherToolsAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, place := range []string{
 		"s3:backups", "S3:backups/etcd", "s3:s3.amazonaws.com/backups", "s3:https://minio.example/backups", "s3:/backups",

@@ -71,7 +71,7 @@ func TestNoCredentials(t *testing.T) {
 }
 
 // The values of a Secret that was made with echo or from a file end with a line break.
-func TestValuesEndWithALineBreak(t *testing.T) {
+func TestTrailingNewlinesInVariablesAreIgnored(t *testing.T) {
 	server := startServer(t)
 	for _, end := range []string{"\n", "\r\n"} {
 		for name, value := range map[string]string{

@@ -21,7 +21,7 @@ func (lasting) Lasting() {}
 
 // The server created the object, its response is lost, and the context is done. A lasting object stays, because others
 // may have seen it. Any other object is removed.
-func TestLastingObjectStaysWhenInDoubt(t *testing.T) {
+func TestLastingObjectIsKeptAfterAnUncertainPut(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	for _, lasts := range []bool{true, false} {
@@ -51,7 +51,7 @@ type appended struct{ io.Reader }
 func (appended) Appended() {}
 
 // An entry of a log stays if its check fails. It is never replaced, whether or not the server has conditional writes.
-func TestAnAppendedObjectIsNeverTakenBack(t *testing.T) {
+func TestFailedPutNeverDeletesAnAppendedObject(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	server := startServer(t)

@@ -13,7 +13,7 @@ import (
 
 // If a server lets one writer replace the object of another, the writer that fails does not delete
 // the other's object.
-func TestFailedPutKeepsTheObjectOfAnother(t *testing.T) {
+func TestFailedPutKeepsAnotherWritersObject(t *testing.T) {
 	server := startServer(t)
 	for _, p := range puts {
 		t.Run(p.name, func(t *testing.T) {

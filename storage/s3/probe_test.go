@@ -230,7 +230,7 @@ func accept(r *http.Response) {
 }
 
 // A server can refuse an upload and still change the object.
-func TestProbeOfAServerThatRefusesTooLate(t *testing.T) {
+func TestProbeOfAServerThatStoresARefusedUpload(t *testing.T) {
 	server := startServer(t)
 	proxy := server.NewProxy(t)
 	proxy.Plan(s3test.Fault{Kind: s3test.CorruptAnswer, Match: func(r *http.Request) bool {

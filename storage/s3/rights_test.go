@@ -16,7 +16,7 @@ import (
 )
 
 // Each right for abandoned uploads may be missing. The store warns once, names the right, and passes its check.
-func TestWithoutARightToTidy(t *testing.T) {
+func TestMissingPermissionForAbandonedUploadsOnlyWarns(t *testing.T) {
 	server := startServer(t)
 	for right, needsIt := range map[string]func(*http.Request) bool{
 		"s3:ListBucketMultipartUploads": s3test.Matching(http.MethodGet, "uploads"),

@@ -275,7 +275,7 @@ func twoBlocks(t *testing.T, plain []byte) []byte {
 }
 
 // A few kilobytes can expand to any number of plain bytes, but with little memory.
-func TestMemoryOfABombIsBounded(t *testing.T) {
+func TestMemoryForADecompressionBombIsBounded(t *testing.T) {
 	size := rounds.Of[int64](256<<20, 48<<20)
 	s := sealers(t)[".zst"]
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))

@@ -99,7 +99,7 @@ func TestFilesOfIdentities(t *testing.T) {
 }
 
 // The mode of an identity file is not checked, because users cannot choose it in a container.
-func TestModeOfAnIdentityFileIsNotJudged(t *testing.T) {
+func TestIdentityFileMayHaveAnyMode(t *testing.T) {
 	rounds.FullOnly(t)
 	pair := keyPairs(t)["native"]
 	name := keyFile(t, pair.identity)

@@ -20,7 +20,7 @@ import (
 var breaks = []int{0, 1, 1000, 64<<10 - 1, 64 << 10, 64<<10 + 1, 300_000, 1<<20 - 1, 1 << 20, 1<<20 + 1, 1<<20 + 64<<10, 2 << 20, 5 << 20}
 
 // An incomplete snapshot must not become a valid object.
-func TestErrorOfThePlainBytes(t *testing.T) {
+func TestReadErrorOfTheInputFailsSealing(t *testing.T) {
 	forEachFormat(t, func(t *testing.T, s sealer) {
 		for _, want := range failures {
 			for _, n := range breaks {
@@ -67,7 +67,7 @@ func (s secrets) in(stored []byte) int {
 }
 
 // With recipients, no plain byte is returned, even after an error.
-func TestPlainBytesNeverComeOut(t *testing.T) {
+func TestEncryptedOutputNeverContainsPlaintext(t *testing.T) {
 	var offsets []int
 	for n := 0; n < 250_000; n += 9973 {
 		offsets = append(offsets, n)

@@ -29,7 +29,7 @@ func decoder(t testing.TB) *zstd.Decoder {
 
 // Any zstd decoder can read a sealed object: it has frames of 1 MiB with a checksum each, and a window that
 // every decoder must accept.
-func TestAnyDecoderOpensIt(t *testing.T) {
+func TestStandardZstdDecoderReadsSeekableFormat(t *testing.T) {
 	s := sealers(t)[".zst"]
 	for name, plain := range plains {
 		stored := s.sealed(t, plain)

@@ -69,7 +69,7 @@ func TestOwner(t *testing.T) {
 }
 
 // The last thing that a member has written is found wherever it is in its WAL, also when a new file was begun.
-func TestLogged(t *testing.T) {
+func TestRecentWriteIsFoundInTheWAL(t *testing.T) {
 	files := datadir.Files{WAL: t.TempDir()}
 	const mark = "0123456789"
 	for i, content := range []string{"an old one: " + mark, strings.Repeat("a", 1<<20-5) + mark, "new\x00\x00\x00"} {

@@ -72,7 +72,7 @@ func TestAHostJoinsAndNeverBootstraps(t *testing.T) {
 	}
 }
 
-func TestASetupThatIsComposedIsRefused(t *testing.T) {
+func TestJoiningRefusesARepeatedInitialClusterFlag(t *testing.T) {
 	root := t.TempDir()
 	write(t, filepath.Join(root, "etc/systemd/system/etcd.service"), "ExecStart=/usr/bin/etcd --name=m1 "+
 		"--initial-cluster=m1=https://10.0.0.1:2380 -initial-cluster m2=https://10.0.0.2:2380\n")
@@ -81,7 +81,7 @@ func TestASetupThatIsComposedIsRefused(t *testing.T) {
 	}
 }
 
-func TestExisting(t *testing.T) {
+func TestInitialClusterStateBecomesExisting(t *testing.T) {
 	for before, want := range map[string]string{
 		"--name=m1 -initial-cluster-state new --data-dir=/d":       "--name=m1 --data-dir=/d --initial-cluster-state=existing",
 		"--name=m1 --initial-cluster-state=new --data-dir=/d":      "--name=m1 --data-dir=/d --initial-cluster-state=existing",

@@ -27,7 +27,7 @@ func unit(name, lines string) string {
 	return "-- etc/systemd/system/" + name + ".service --\n[Service]\n" + lines + "\n"
 }
 
-func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
+func TestDataDirectoryOnTheHostIsFoundOrUnknown(t *testing.T) {
 	const pod = "-- etc/kubernetes/manifests/etcd.yaml --\nspec:\n  containers: [{image: etcd, command: [etcd, --data-dir=/d/etcd], volumeMounts: [{name: a, mountPath: /d}, {name: b, mountPath: /d/etcd}]}]\n" +
 		"  volumes: [{name: a, hostPath: {path: /a}}, {name: b, "
 	for _, c := range []struct {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestWhoseProcessIsBelieved(t *testing.T) {
+func TestOnlyProcessesOfTrustedUsersAreUsed(t *testing.T) {
 	t.Setenv("SUDO_UID", "4001")
 
 	for uid, want := range map[string]bool{

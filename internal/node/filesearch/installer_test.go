@@ -33,7 +33,7 @@ func TestFilesOfInstallers(t *testing.T) {
 	}
 }
 
-func TestAHostWithoutTheKeyOfEtcdsCANamesIt(t *testing.T) {
+func TestMissingEtcdCAKeyIsReported(t *testing.T) {
 	const ca, key = "/etc/ssl/etcd/ssl/ca.pem", "/etc/ssl/etcd/ssl/ca-key.pem"
 	root := t.TempDir()
 	expect.NoError(t, os.MkdirAll(filepath.Dir(root+ca), 0o700))

@@ -6,7 +6,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-func TestListsFollowTheTable(t *testing.T) {
+func TestInstallerNamesComeFromTheTable(t *testing.T) {
 	old := Table
 	t.Cleanup(func() { Table = old })
 	Table = []Row{rke2, k3s, k0s, talos, kubespray}

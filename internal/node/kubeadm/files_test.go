@@ -146,7 +146,7 @@ func TestLinkToNowhere(t *testing.T) {
 	}
 }
 
-func TestAnotherHost(t *testing.T) {
+func TestFilesRefusesAHostWithoutKubeadm(t *testing.T) {
 	if got, _, err := Files(t.TempDir()); err == nil || !strings.Contains(err.Error(), "not a kubeadm control-plane host") {
 		t.Errorf("%q, %v", got, err)
 	}

@@ -10,7 +10,7 @@ import (
 
 // A kube-apiserver does not start without the files that its configurations name, and nobody reaches it without the load
 // balancer beside it.
-func TestFilesNamedByFiles(t *testing.T) {
+func TestFilesReferencedByConfigurationsAreIncluded(t *testing.T) {
 	archive, err := txtar.ParseFile("testdata/host.txtar")
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
-func TestTheInnermostVolumeHasAFile(t *testing.T) {
+func TestPathResolvesToTheInnermostVolumeMount(t *testing.T) {
 	p, err := Parse("/a.yaml", []byte(`spec:
   volumes: [{name: disk, hostPath: {path: /srv}}, {name: memory, emptyDir: {}}]
   containers:
@@ -25,7 +25,7 @@ func TestTheInnermostVolumeHasAFile(t *testing.T) {
 	}
 }
 
-func TestAManifestInPlaceCountsUnlessItIsEmpty(t *testing.T) {
+func TestFindPrefersTheActiveManifestUnlessItIsEmpty(t *testing.T) {
 	for text, want := range map[string]string{"kind: Pod": InPlace("etcd"), "\n": Aside("etcd")} {
 		host := fstest.MapFS{InPlace("etcd")[1:]: {Data: []byte(text)}, Aside("etcd")[1:]: {Data: []byte("kind: Pod")}}
 		if got := Find(host, "etcd"); got != want {

@@ -91,7 +91,7 @@ func TestStaleBinaryIsNotTested(t *testing.T) {
 	expect(t, "runs", Etcdha)
 }
 
-func TestSuiteNeedsTime(t *testing.T) {
+func TestSuiteNeedsALongTimeout(t *testing.T) {
 	const message, runsAll = "needs more than 10 minutes: make ", "runs with -skip=\n"
 	for _, c := range []struct {
 		part, ci, args, end string

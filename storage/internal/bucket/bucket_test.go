@@ -28,7 +28,7 @@ func TestParts(t *testing.T) {
 }
 
 // Reading a document ends after a time limit, even if the read blocks.
-func TestADocumentHasATimeLimit(t *testing.T) {
+func TestReadDocumentTimesOut(t *testing.T) {
 	body, server := io.Pipe()
 	go func() { _, _ = io.WriteString(server, "<ListBucketResult>") }() // and nothing else
 	if content, err := readDocument(body, 10*time.Millisecond); !errors.Is(err, errTooLong) {

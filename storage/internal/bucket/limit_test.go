@@ -59,7 +59,7 @@ func TestLimitIsSmoothAndShared(t *testing.T) {
 }
 
 // With so many connections, each waits longer than its timeout for a turn.
-func TestWaitingForATurnIsNoStall(t *testing.T) {
+func TestWaitingForTheRateLimitIsNotAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLimit(1000)
 		var sending sync.WaitGroup
@@ -87,7 +87,7 @@ func TestLimitedConnectionNoticesAStall(t *testing.T) {
 	})
 }
 
-func TestCloseEndsTheWaitForATurn(t *testing.T) {
+func TestCloseEndsTheWaitForTheRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, start := limited(t, newLimit(1), new(atomic.Int64)), time.Now()
 		time.AfterFunc(time.Millisecond, func() { conn.Close() })
