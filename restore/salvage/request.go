@@ -84,13 +84,13 @@ func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserve
 // canFail returns a predicate for the operations of a transaction. The predicate reports whether an operation could make the
 // whole transaction fail.
 //
-// The caller wants to know whether one operation of that transaction, the parameter named target, took effect. If the
-// predicate is true for any operation, looking at target alone cannot answer this.
-func canFail(target *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
+// The caller wants to know whether one operation of that transaction, targetOp, took effect. If the predicate is true for
+// any operation, looking at targetOp alone cannot answer this.
+func canFail(targetOp *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
 	return func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()
 		needsOthers := put.GetLease() != 0 || isPartial(put) || op.GetRequestRange().GetRevision() != 0
-		return op.GetRequestTxn() != nil || op != target && needsOthers
+		return op.GetRequestTxn() != nil || op != targetOp && needsOthers
 	}
 }
 
