@@ -34,6 +34,7 @@ func TestServiceIsHardened(t *testing.T) {
 	if err := os.WriteFile(unit, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, args := range [][]string{
 		{"verify", "--man=no", unit},
 		{"security", "--offline=true", "--threshold=20", unit}, // exposure in tenths; 100 is the worst
