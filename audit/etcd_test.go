@@ -68,8 +68,11 @@ func TestEtcdWithoutRights(t *testing.T) {
 		}
 		return got
 	}
-	if got := same(); !slices.Contains(got, "upgrade-downgrade ok") || !slices.Contains(got, "etcd-alarms ok") || !slices.Contains(got, "etcd-tls ok") {
-		t.Errorf("a sound member: %s", got)
+	sound := same()
+	for _, want := range []string{"upgrade-downgrade ok", "etcd-alarms ok", "etcd-tls ok"} {
+		if !slices.Contains(sound, want) {
+			t.Errorf("a sound member: got %q, want %q among them", sound, want)
+		}
 	}
 	status, err := etcd.Status(t.Context(), root.Endpoints[0])
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/http2test"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
@@ -52,8 +53,12 @@ func TestMembersWithoutQuorumInTime(t *testing.T) {
 		if err := o.observeMembers(ctx, options); err != nil {
 			t.Fatal(err)
 		}
-		if o.etcd.HasQuorum || len(o.etcd.Members) != 3 || o.etcd.Members[0].Status == nil {
-			t.Errorf("got %+v", o.etcd)
+		expect.Equal(t, "has quorum", o.etcd.HasQuorum, false)
+		if len(o.etcd.Members) != 3 {
+			t.Fatalf("got the members %+v, want 3", o.etcd.Members)
+		}
+		if o.etcd.Members[0].Status == nil {
+			t.Errorf("got no status of the first member, want one: %+v", o.etcd)
 		}
 	})
 }
@@ -87,8 +92,8 @@ func TestPortsWithoutCertificate(t *testing.T) {
 	} {
 		p := port{url: c.url}
 		p.probe(t.Context())
-		if p.cert == nil || p.open != c.open || p.refused != c.refused {
-			t.Errorf("%s: %+v", c.name, p)
-		}
+		expect.Equal(t, c.name+": has a certificate", p.cert != nil, true)
+		expect.Equal(t, c.name+": open", p.open, c.open)
+		expect.Equal(t, c.name+": refused", p.refused, c.refused)
 	}
 }

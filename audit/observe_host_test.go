@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -32,9 +33,10 @@ func TestSettingsInFiles(t *testing.T) {
 		t.Error("the configuration was not read, and does not count as unknown")
 	}
 	scheduler.readSettings(f, root)
-	if e := scheduler.election(); scheduler.hasUnreadConfig() || e.lease.String() != "40s" || e.retry.String() != "1s" {
-		t.Errorf("election %+v", e)
-	}
+	e := scheduler.election()
+	expect.Equal(t, "has an unread configuration", scheduler.hasUnreadConfig(), false)
+	expect.Equal(t, "lease duration", e.lease.String(), "40s")
+	expect.Equal(t, "retry period", e.retry.String(), "1s")
 	for file, want := range map[string]string{"/enc.yaml": "secretbox", "/broken.yaml": "", "/missing.yaml": ""} {
 		apiserver := component{name: apiserverName, args: []string{"--encryption-provider-config=" + file}}
 		apiserver.readSettings(f, root)

@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/http2test"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -130,21 +131,28 @@ func TestStoreHangs(t *testing.T) {
 	seen := observe(ctx, Options{Kubeconfig: c.kubeconfig(t), Now: time.Now, Log: slog.New(slog.DiscardHandler), Stores: []Store{{
 		URL: "file:///mnt/backups", Open: func(context.Context) (*snapshot.Catalog, error) { <-dead; return nil, nil },
 	}}})
-	if len(seen.servers) != 1 || seen.servers[0].err != nil || seen.servers[0].node != "cp-1.example.com" {
-		t.Errorf("apiservers: %+v", seen.servers)
+	if len(seen.servers) != 1 {
+		t.Fatalf("got the apiservers %+v, want 1", seen.servers)
 	}
-	if seen.endpoint == nil || seen.endpoint.servers != 1 || seen.endpoint.unhealthy != 0 || seen.endpoint.dialed != 21 {
-		t.Errorf("common address: %+v", seen.endpoint)
+	expect.ErrorIs(t, seen.servers[0].err, nil)
+	expect.Equal(t, "node of the apiserver", seen.servers[0].node, "cp-1.example.com")
+	if seen.endpoint == nil {
+		t.Fatal("got no common address, want one")
 	}
+	expect.Equal(t, "apiservers behind the common address", seen.endpoint.servers, 1)
+	expect.Equal(t, "unhealthy answers of the common address", seen.endpoint.unhealthy, 0)
+	expect.Equal(t, "connections to the common address", seen.endpoint.dialed, 21)
 	if l := seen.lease(schedulerName); l == nil || l.holder != "cp-1.example.com" {
 		t.Errorf("lease: %+v", l)
 	}
 	if work := seen.nodes[0].workloads; len(work) > 0 {
 		t.Errorf("Pods that tolerate the taint are workloads: %v", work)
 	}
-	if len(seen.stores) != 1 || seen.stores[0].URL != "file:///mnt/backups" || seen.stores[0].Err != "no answer in time" {
-		t.Errorf("store: %+v", seen.stores)
+	if len(seen.stores) != 1 {
+		t.Fatalf("got the stores %+v, want 1", seen.stores)
 	}
+	expect.Equal(t, "URL of the store", seen.stores[0].URL, "file:///mnt/backups")
+	expect.Equal(t, "error of the store", seen.stores[0].Err, "no answer in time")
 }
 
 // Nodes without the rest would look like a small control plane.

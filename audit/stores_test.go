@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/url"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/file"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -93,9 +95,11 @@ func TestKeptFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen, err := Store{Open: func(context.Context) (*snapshot.Catalog, error) { return c, nil }}.read(t.Context())
-		if err != nil || seen.hasKeys != save.want || len(seen.Backups) != i+1 {
-			t.Errorf("after %d backups: files %t, expected %t; %v", i+1, seen.hasKeys, save.want, err)
+		if err != nil {
+			t.Fatalf("after %d backups: %v", i+1, err)
 		}
+		expect.Equal(t, fmt.Sprintf("has keys after %d backups", i+1), seen.hasKeys, save.want)
+		expect.Equal(t, "number of backups", len(seen.Backups), i+1)
 	}
 	backups, _, err := c.List(t.Context())
 	if err != nil {
@@ -108,10 +112,17 @@ func TestKeptFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen, err := Store{Open: func(context.Context) (*snapshot.Catalog, error) { return c, nil }}.read(t.Context())
+		if err != nil {
+			t.Fatalf("after damage of %s: %v", b.ID, err)
+		}
 		seen.Read = now.Add(48 * time.Hour)
-		newest := seen.Latest(status.Listed)
-		if left := len(backups) - damaged; err != nil || left == 0 && newest != nil || left > 0 && (newest == nil || newest.ID != backups[left-1].ID) {
-			t.Errorf("after damage of %s: the newest is %+v, %v", b.ID, newest, err)
+		newest, left := seen.Latest(status.Listed), len(backups)-damaged
+		if left == 0 {
+			if newest != nil {
+				t.Errorf("after damage of all backups: got the newest %+v, want none", newest)
+			}
+		} else if want := backups[left-1].ID; newest == nil || newest.ID != want {
+			t.Errorf("after damage of %s: got the newest %+v, want %s", b.ID, newest, want)
 		}
 	}
 }
