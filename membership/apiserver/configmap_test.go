@@ -3,11 +3,13 @@ package apiserver
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const (
@@ -65,17 +67,21 @@ func TestUpdateKubeadmConfig(t *testing.T) {
 	k.asked = nil
 	back := slices.Clone(threeServers)
 	slices.Reverse(back)
-	if changed, err := client.UpdateKubeadmConfig(t.Context(), back); err != nil || changed || !slices.Equal(k.asked, []string{"GET admin"}) {
-		t.Errorf("the same servers in another order: changed %v, %v, requests %q", changed, err, k.asked)
-	}
+	changed, err := client.UpdateKubeadmConfig(t.Context(), back)
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "changed by the same servers in another order", changed, false)
+	expect.Equal(t, "requests", k.asked, []string{"GET admin"})
 }
 
 // An error says that kubeadm upgrade would make a stacked apiserver external again.
 func TestCheckKubeadmStacked(t *testing.T) {
 	for config, want := range map[string]error{external: ErrKubeadmExternal, stacked: nil, "": nil} {
 		client := openKubernetes(t, startKubernetes(t, config), "admin")
-		if err := client.CheckKubeadmStacked(t.Context()); !errors.Is(err, want) || want != nil && !strings.HasPrefix(fail.Hint(err), "etcdha apiserver rewire --topology stacked  # after") {
-			t.Errorf("%v (hint: %s), want %v", err, fail.Hint(err), want)
+		err := client.CheckKubeadmStacked(t.Context())
+		expect.ErrorIs(t, err, want)
+		const hint = "etcdha apiserver rewire --topology stacked  # after"
+		if want != nil && !strings.HasPrefix(fail.Hint(err), hint) {
+			t.Errorf("got the hint %q, want the prefix %q", fail.Hint(err), hint)
 		}
 	}
 }
@@ -99,9 +105,11 @@ func TestUpdateKubeadmConfigConflicts(t *testing.T) {
 		k.meanwhile = append(k.meanwhile, func() { k.version++ })
 	}
 	changed, err := client.UpdateKubeadmConfig(t.Context(), threeServers[:1])
-	if changed || !isStatus(err, 409) || !strings.Contains(err.Error(), "the object has been modified") {
-		t.Errorf("with endless conflicts: changed %v, %v", changed, err)
+	expect.Equal(t, "changed with endless conflicts", changed, false)
+	if !isStatus(err, 409) {
+		t.Errorf("got the error %v, want the status 409", err)
 	}
+	expect.Contains(t, err, "the object has been modified")
 }
 
 func TestNoKubeadmConfig(t *testing.T) {
@@ -119,24 +127,28 @@ func TestNoKubeadmConfig(t *testing.T) {
 func TestKubeadmConfigOfStackedEtcd(t *testing.T) {
 	k := startKubernetes(t, stacked)
 	changed, err := openKubernetes(t, k, "admin").UpdateKubeadmConfig(t.Context(), threeServers)
-	if changed || !errors.Is(err, ErrKubeadmStacked) || !strings.HasPrefix(fail.Hint(err), "etcdha apiserver rewire --topology external  # after") || k.config() != stacked {
-		t.Errorf("changed %v, %v, hint %q", changed, err, fail.Hint(err))
+	expect.Equal(t, "changed", changed, false)
+	expect.ErrorIs(t, err, ErrKubeadmStacked)
+	if want := "etcdha apiserver rewire --topology external  # after"; !strings.HasPrefix(fail.Hint(err), want) {
+		t.Errorf("got the hint %q, want the prefix %q", fail.Hint(err), want)
 	}
+	expect.Equal(t, "configuration", k.config(), stacked)
 }
 
 // kubeadm writes the manifests of all hosts from its configuration, and 127.0.0.1 is another member on each of them.
 func TestLoopbackStaysOutOfKubeadmConfig(t *testing.T) {
 	k := startKubernetes(t, external)
 	changed, err := openKubernetes(t, k, "admin").UpdateKubeadmConfig(t.Context(), append([]string{here}, threeServers...))
-	if changed || !errors.Is(err, ErrKubeadmLoopback) || !strings.Contains(fail.Hint(err), "etcd.external") || k.config() != external {
-		t.Errorf("changed %v, %v, hint %q, and it is now\n%s", changed, err, fail.Hint(err), k.config())
-	}
+	expect.Equal(t, "changed", changed, false)
+	expect.ErrorIs(t, err, ErrKubeadmLoopback)
+	expect.Contains(t, fail.Hint(err), "etcd.external")
+	expect.Equal(t, "configuration", k.config(), external)
 }
 
 func TestKubeadmConfigIsForbidden(t *testing.T) {
 	k := startKubernetes(t, external)
 	_, err := openKubernetes(t, k, "nobody").UpdateKubeadmConfig(t.Context(), threeServers)
-	if err == nil || err.Error() != `read ConfigMap kube-system/kubeadm-config: `+k.url+`: 403 configmaps "kubeadm-config" is forbidden` || !strings.Contains(fail.Hint(err), "get and update") {
-		t.Errorf("%v, hint %q", err, fail.Hint(err))
-	}
+	want := `read ConfigMap kube-system/kubeadm-config: ` + k.url + `: 403 configmaps "kubeadm-config" is forbidden`
+	expect.Equal(t, "error", fmt.Sprint(err), want)
+	expect.Contains(t, fail.Hint(err), "get and update")
 }

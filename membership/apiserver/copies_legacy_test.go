@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -41,9 +42,11 @@ func TestTheRecordOfAnEarlierReleaseIsTakenOver(t *testing.T) {
 	r, _, err := present.readRecord()
 	expect.NoError(t, err)
 	data, err := present.read(r.Copy)
-	if names, _ := present.list(); string(data) != "old unit" || len(names) != 2 || names[0]+names[1] != newer+copied {
-		t.Errorf("copy %q, %v; all: %q", data, err, names)
+	if string(data) != "old unit" {
+		t.Errorf("got the copy %q and the error %v, want the old unit", data, err)
 	}
+	names, _ := present.list()
+	expect.Equal(t, "copies", names, []string{newer, copied})
 	expect.NoError(t, os.WriteFile(earlier.lockPath(), []byte("name"), 0o600))
 	if present.lockPath() != earlier.lockPath() {
 		t.Errorf("the releases lock %s and %s", earlier.lockPath(), present.lockPath())
@@ -67,8 +70,12 @@ func TestWhatTheServiceHasWrittenIsIgnored(t *testing.T) {
 		for _, c := range []copies{earlier, present} {
 			_, isLeft, _ := c.readRecord()
 			names, _ := c.list()
-			if _, err := c.read(copied); isLeft || len(names) > 0 || err == nil {
-				t.Errorf("%s uses %q", c.dir, planted)
+			_, err := c.read(copied)
+			what := fmt.Sprintf("%s with the foreign files %q", c.dir, planted)
+			expect.Equal(t, what+": has a record", isLeft, false)
+			expect.Equal(t, what+": copies", names, nil)
+			if err == nil {
+				t.Errorf("%s: the copy was read, want an error", what)
 			}
 		}
 		if err := earlier.checkLegacyOwner(); (err != nil) != isDirectory {

@@ -1,12 +1,14 @@
 package apiserver
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Copies of several files are in one directory, and are listed newest first, even if the clock was set back.
@@ -32,8 +34,16 @@ func TestCopies(t *testing.T) {
 	keep(c, "1", at.Add(time.Hour), "T120000.000000000Z")
 	keep(other, "x", at, "kube-apiserver.20260301T110000.000000000Z")
 	keep(long, "y", at, "directory%2Fkube-apiserver.yaml.20260301T110000.000000000Z")
-	if names, err := c.list(); err != nil || len(names) != 4 || !strings.HasSuffix(names[0], "T120000.000000000Z") || !strings.HasSuffix(names[3], "T110000.000000000Z") {
-		t.Errorf("%q, %v", names, err)
+	names, err := c.list()
+	expect.NoError(t, err)
+	if len(names) != 4 {
+		t.Fatalf("got the copies %+v, want 4", names)
+	}
+	if want := "T120000.000000000Z"; !strings.HasSuffix(names[0], want) {
+		t.Errorf("got %q, want the suffix %q", names[0], want)
+	}
+	if want := "T110000.000000000Z"; !strings.HasSuffix(names[3], want) {
+		t.Errorf("got %q, want the suffix %q", names[3], want)
 	}
 	for _, c := range []copies{other, long} {
 		if names, err := c.list(); err != nil || len(names) != 1 {
@@ -56,16 +66,18 @@ func TestUnreadableRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, ok, err := c.readRecord()
-	same := slices.Equal(got.To, five) && slices.Equal(got.Processes, want.Processes)
-	if !ok || err != nil || !same {
-		t.Errorf("%+v, %v, %v", got, ok, err)
-	}
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "has a record", ok, true)
+	expect.Equal(t, "new servers", got.To, five)
+	expect.Equal(t, "processes", got.Processes, want.Processes)
 	for _, text := range []string{"{", `{"file": "/another"}`} {
 		if err := os.WriteFile(c.journalPath(), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok, err := c.readRecord(); ok || err == nil || !strings.Contains(err.Error(), c.journalPath()) {
-			t.Errorf("%s: %v, %v", text, ok, err)
+		_, ok, err := c.readRecord()
+		expect.Equal(t, text+" is a record", ok, false)
+		if !strings.Contains(fmt.Sprint(err), c.journalPath()) {
+			t.Errorf("%s: got the error %v, want one that names %s", text, err, c.journalPath())
 		}
 	}
 }

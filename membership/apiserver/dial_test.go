@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -28,14 +29,20 @@ func TestAskRealMembers(t *testing.T) {
 	}
 	one := config.Endpoints[0]
 	first, err := ask(one, ca, cert, key)
-	if err != nil || first.ClusterID == 0 || first.MemberID == 0 || first.Learner || !first.Leader {
-		t.Fatalf("%+v, %v", first, err)
+	expect.NoError(t, err)
+	if first.ClusterID == 0 || first.MemberID == 0 {
+		t.Fatalf("got %+v, want a cluster id and a member id", first)
+	}
+	if first.Learner || !first.Leader {
+		t.Fatalf("got %+v, want a voter with a leader", first)
 	}
 	empty := answers{clusterID: first.ClusterID, all: []answer{{server: one, Server: first}}}
 	wantError(t, empty.checkNotEmpty([]string{"https://127.0.0.1:1"}), "is empty")
 	second, err := ask(config.Endpoints[1], ca, cert, key)
-	if err != nil || second.ClusterID != first.ClusterID || second.MemberID == first.MemberID {
-		t.Errorf("%+v, %v", second, err)
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "cluster id of the second member", second.ClusterID, first.ClusterID)
+	if second.MemberID == first.MemberID {
+		t.Errorf("got the id %x for both members, want two ids", first.MemberID)
 	}
 	for _, c := range []struct {
 		name  string
@@ -72,9 +79,11 @@ func TestAskRealMembers(t *testing.T) {
 
 func TestTheFlagsOfAnApiserver(t *testing.T) {
 	f := &etcdservers.File{Args: []string{"kube-apiserver", "--etcd-cafile", "/pki/ca.crt", "--etcd_certfile=/pki/client.crt"}}
-	if ca, cert, key := Certificates(f); ca != "/pki/ca.crt" || cert != "/pki/client.crt" || key != "" || !Secure(f) {
-		t.Errorf("%q, %q, %q", ca, cert, key)
-	}
+	ca, cert, key := Certificates(f)
+	expect.Equal(t, "CA", ca, "/pki/ca.crt")
+	expect.Equal(t, "certificate", cert, "/pki/client.crt")
+	expect.Equal(t, "key", key, "")
+	expect.Equal(t, "secure", Secure(f), true)
 	if Secure(&etcdservers.File{Args: []string{"kube-apiserver"}}) {
 		t.Error("secure without anything")
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
@@ -60,9 +61,10 @@ clusters: [{name: c, cluster: {certificate-authority: ` + ca.File + `}}]}`
 			endpoint = serveRevisions(t, ca, "", c.public)
 		}
 		address, err := apiserver.CheckEndpoint(t.Context(), kubeconfig, serveRevisions(t, ca, endpoint, c.own))
-		if (address != "") != c.isKnown || (err != nil) != c.fails || errors.Is(err, apiserver.ErrOtherCluster) != c.isOther {
-			t.Errorf("%s: %q, %v", name, address, err)
-		}
+		what := fmt.Sprintf("%s (address %q, error %v)", name, address, err)
+		expect.Equal(t, what+": address is known", address != "", c.isKnown)
+		expect.Equal(t, what+": fails", err != nil, c.fails)
+		expect.Equal(t, what+": is another cluster", errors.Is(err, apiserver.ErrOtherCluster), c.isOther)
 	}
 	own := serveRevisions(t, ca, "127.0.0.1", restored)
 	if address, err := apiserver.CheckEndpoint(t.Context(), kubeconfig, own); address != own || err != nil {

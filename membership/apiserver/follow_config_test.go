@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -28,9 +29,7 @@ func TestKubeadmConfigIsUpdated(t *testing.T) {
 	n.run(time.Minute)
 	n.withdraw(3)
 	n.run(5 * time.Minute)
-	if len(written) != 2 || !slices.Equal(written[0], urls(1, 2, 3)) || !slices.Equal(written[1], urls(1, 2)) {
-		t.Errorf("written: %v", written)
-	}
+	expect.Equal(t, "written lists", written, [][]string{urls(1, 2, 3), urls(1, 2)})
 
 	broken = errors.New("the apiserver says 403")
 	n.withdraw(2)

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -39,11 +42,11 @@ func TestUnchangedReportIsRenewedHourly(t *testing.T) {
 		t.Errorf("%d reports: %v", len(n.reports), n.reports)
 	}
 	r := n.reports[0]
-	if r.Host != "cp1" || !r.Agent || r.Topology != External || r.File != followedFile || r.ClusterID != 77 ||
-		!slices.Equal(r.Servers, urls(1, 2, 3)) || !slices.Equal(r.Members, []uint64{1, 2, 3}) ||
-		!slices.Equal(r.Addresses, []string{"10.0.0.11"}) {
-		t.Errorf("report: %+v", r)
+	want := Report{
+		Host: "cp1", Addresses: []string{"10.0.0.11"}, File: followedFile, Topology: External,
+		Servers: urls(1, 2, 3), ClusterID: 77, Members: []uint64{1, 2, 3}, Agent: true,
 	}
+	expect.Equal(t, "report", r, want, cmpopts.IgnoreFields(Report{}, "At", "Revision"))
 	n.wantMetrics("in_step 1", "servers 3", "pending_seconds 0", `rewires_total{result="done"} 0`)
 }
 
@@ -118,8 +121,11 @@ func TestMembersAreReadUnderTheLock(t *testing.T) {
 	n.at(20*time.Second, func() { n.holder = "cp2" })
 	n.run(10 * time.Minute)
 	n.wantServers(urls(1, 2, 3), 0)
-	if n.attempts != 1 || n.logged("checking again") != 1 || n.logged("cannot follow") != 0 {
-		t.Errorf("%d attempts; log:\n%s", n.attempts, n.log.String())
+	expect.Equal(t, "attempts", n.attempts, 1)
+	expect.Equal(t, `log lines with "checking again"`, n.logged("checking again"), 1)
+	expect.Equal(t, `log lines with "cannot follow"`, n.logged("cannot follow"), 0)
+	if t.Failed() {
+		t.Logf("log:\n%s", n.log.String())
 	}
 	if r := n.lastReport(); r.Revision < n.marks[4] {
 		t.Errorf("report: %+v", r)

@@ -16,6 +16,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdha/etcdha/internal/node/kubeprocess"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -48,8 +49,17 @@ func TestRealProcess(t *testing.T) {
 		return slices.DeleteFunc(all, func(p Process) bool { return p.PID != cmd.Process.Pid })
 	}
 	first, second := find(), find()
-	if len(first) != 1 || len(second) != 1 || first[0].identity() != second[0].identity() || first[0].Start == 0 || !slices.Equal(first[0].Args, cmd.Args) {
-		t.Fatalf("found %+v, then %+v", first, second)
+	if len(first) != 1 || len(second) != 1 {
+		t.Fatalf("found %+v, then %+v, want one process each time", first, second)
+	}
+	if first[0].identity() != second[0].identity() {
+		t.Fatalf("found %+v, then %+v, want the same identity", first, second)
+	}
+	if first[0].Start == 0 {
+		t.Fatalf("got %+v, want a start time", first[0])
+	}
+	if !slices.Equal(first[0].Args, cmd.Args) {
+		t.Fatalf("got the arguments %q, want %q", first[0].Args, cmd.Args)
 	}
 	if !slices.Equal(serversOf(first[0]), three) {
 		t.Errorf("its list is %q", serversOf(first[0]))
@@ -147,8 +157,12 @@ func TestAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, a := range all {
-		if strings.HasPrefix(a, "127.") || a == "::1" || strings.HasPrefix(a, "fe80") || strings.Contains(a, "/") {
-			t.Errorf("other hosts cannot use %s", a)
+		if strings.HasPrefix(a, "127.") || a == "::1" {
+			t.Errorf("got the loopback address %s, which other hosts cannot use", a)
 		}
+		if strings.HasPrefix(a, "fe80") {
+			t.Errorf("got the link-local address %s, which other hosts cannot use", a)
+		}
+		expect.Omits(t, a, "/")
 	}
 }

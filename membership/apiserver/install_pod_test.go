@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -91,9 +92,13 @@ func renderPod(t *testing.T, a *Agent) pod {
 func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 	p := renderPod(t, podAgent(t))
 	s, c := p.Spec, p.Spec.Containers[0]
-	if !s.HostNetwork || !s.HostPID || s.PriorityClassName != "system-node-critical" || s.Tolerations[0].Operator != "Exists" ||
-		s.TerminationGracePeriodSeconds < int(DefaultTimeout.Seconds()) || p.Metadata.Namespace != "kube-system" {
-		t.Errorf("pod: %+v", p)
+	expect.Equal(t, "namespace", p.Metadata.Namespace, "kube-system")
+	expect.Equal(t, "hostNetwork", s.HostNetwork, true)
+	expect.Equal(t, "hostPID", s.HostPID, true)
+	expect.Equal(t, "priority class", s.PriorityClassName, "system-node-critical")
+	expect.Equal(t, "operator of the toleration", s.Tolerations[0].Operator, "Exists")
+	if got, want := s.TerminationGracePeriodSeconds, int(DefaultTimeout.Seconds()); got < want {
+		t.Errorf("got a grace period of %d s, want at least %d s", got, want)
 	}
 	want := []string{
 		"etcdha", "apiserver", "follow", "--file=" + followedFile, "--copies=/var/lib/etcdha-apiserver", "--listen=127.0.0.1:8383",
@@ -103,13 +108,16 @@ func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 	} else if diff := cmp.Diff(want, c.Command); diff != "" {
 		t.Errorf("command (-want +got):\n%s", diff)
 	}
-	if get := c.LivenessProbe.HTTPGet; get.Scheme != "HTTPS" || get.Host != "127.0.0.1" || get.Port != 8383 || get.Path != "/healthz" {
-		t.Errorf("probe: %+v", get)
-	}
-	if sc := c.SecurityContext; !sc.ReadOnlyRootFilesystem || *sc.AllowPrivilegeEscalation ||
-		!slices.Equal(sc.Capabilities.Drop, []string{"ALL"}) || len(sc.Capabilities.Add) > 0 {
-		t.Errorf("security: %+v", sc)
-	}
+	get := c.LivenessProbe.HTTPGet
+	expect.Equal(t, "scheme of the probe", get.Scheme, "HTTPS")
+	expect.Equal(t, "host of the probe", get.Host, "127.0.0.1")
+	expect.Equal(t, "port of the probe", get.Port, 8383)
+	expect.Equal(t, "path of the probe", get.Path, "/healthz")
+	security := c.SecurityContext
+	expect.Equal(t, "readOnlyRootFilesystem", security.ReadOnlyRootFilesystem, true)
+	expect.Equal(t, "allowPrivilegeEscalation", *security.AllowPrivilegeEscalation, false)
+	expect.Equal(t, "dropped capabilities", security.Capabilities.Drop, []string{"ALL"})
+	expect.Equal(t, "added capabilities", security.Capabilities.Add, nil)
 	var mounts []string
 	for i, m := range c.VolumeMounts {
 		volume := s.Volumes[i]

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The credentials come from the kubeconfig, or from files beside it.
@@ -33,9 +34,13 @@ func TestKubeconfig(t *testing.T) {
 			continue
 		}
 		k.asked = nil
-		if m, err := client.KubeadmConfig(t.Context()); err != nil || len(m.File.Servers) != 2 || k.asked[0] != "GET "+c.who {
-			t.Errorf("%s: %+v, %v; asked by %q", name, m, err, k.asked)
+		m, err := client.KubeadmConfig(t.Context())
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
 		}
+		expect.Equal(t, name+": number of servers", len(m.File.Servers), 2)
+		expect.Equal(t, name+": first request", k.asked[0], "GET "+c.who)
 	}
 }
 
@@ -52,13 +57,13 @@ func TestKubeconfigThatIsRefused(t *testing.T) {
 		"broken":          {ca, "token: [s3cret", "yaml", ""},
 		"not base64":      {ca, "client-key-data: s3cret!", "base64", ""},
 	} {
-		_, err := OpenKube(k.writeConfig(t, c.cluster, c.user))
-		if err == nil || !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), c.want) || !strings.Contains(fail.Hint(err), c.hint) {
-			t.Errorf("%s: %v, hint %q", name, err, fail.Hint(err))
-		}
-		if err != nil && strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("%s: the error contains the secret: %v", name, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			_, err := OpenKube(k.writeConfig(t, c.cluster, c.user))
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, c.want)
+			expect.Contains(t, fail.Hint(err), c.hint)
+			expect.Omits(t, err, "s3cret")
+		})
 	}
 	for name, replace := range map[string][2]string{
 		"its server does not use https": {"server: https://127", "server: http://127"},
@@ -89,9 +94,12 @@ func TestTokenIsSentOnlyToItsServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	client.server = other.url // its certificate is of another CA
-	if _, err := client.KubeadmConfig(t.Context()); err == nil || len(other.asked) > 0 || strings.Contains(err.Error(), "s3cret") {
-		t.Errorf("error %v, asked %q", err, other.asked)
+	_, err = client.KubeadmConfig(t.Context())
+	if err == nil {
+		t.Error("got no error from a server of another CA, want one")
 	}
+	expect.Equal(t, "requests to the other server", other.asked, nil)
+	expect.Omits(t, err, "s3cret")
 	client.server = k.url
 	if err := client.http.CheckRedirect(nil, nil); !errors.Is(err, http.ErrUseLastResponse) {
 		t.Errorf("a redirect was followed: %v", err)

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var morning = time.Date(2026, 11, 21, 3, 0, 0, 0, time.UTC)
@@ -22,8 +23,11 @@ func TestRegistry(t *testing.T) {
 	if found, err := r.Endpoints(t.Context()); err != nil || len(found) != 0 {
 		t.Errorf("without Kubernetes: %+v, %v", found, err)
 	}
-	if marks, revision, err := r.Withdrawals(t.Context()); err != nil || len(marks) != 0 || revision == 0 {
-		t.Errorf("at first: %+v at %d, %v", marks, revision, err)
+	marks, revision, err := r.Withdrawals(t.Context())
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "marks at first", marks, nil)
+	if revision == 0 {
+		t.Error("got the revision 0, want that of the cluster")
 	}
 	put(t, e, "/registry/"+endpointsKey, string(stored(t, "endpoints.pb")))
 	put(t, e, "/registry/"+leasesPrefix+"192.0.2.10", string(stored(t, "masterlease.pb")))
@@ -42,14 +46,20 @@ func TestRegistry(t *testing.T) {
 	}
 	put(t, e, "etcdha/withdrawn/8", "not JSON") // an invalid value still marks the member
 	put(t, e, "etcdha/withdrawn/m9", "{}")      // ignored, because m9 is not an id
-	marks, revision, err := r.Withdrawals(t.Context())
-	if err != nil || len(marks) != 3 || marks[2].ID != 8 {
-		t.Fatalf("marks %+v, %v", marks, err)
+	marks, revision, err = r.Withdrawals(t.Context())
+	expect.NoError(t, err)
+	if len(marks) != 3 {
+		t.Fatalf("got the marks %+v, want 3", marks)
+	}
+	if marks[2].ID != 8 {
+		t.Fatalf("got the marks %+v, want the id 8 last", marks)
 	}
 	m3.Revision = marks[0].Revision
-	if m3.Revision == 0 || m3.Revision != marks[1].Revision || revision <= m3.Revision {
-		t.Errorf("the first mark is %+v, read at %d", marks[0], revision)
-	} else if !reflect.DeepEqual(marks[0], m3) {
+	if m3.Revision == 0 || m3.Revision >= revision {
+		t.Errorf("got the first mark at revision %d, want one above 0 and below %d", m3.Revision, revision)
+	}
+	expect.Equal(t, "revision of the second mark", marks[1].Revision, m3.Revision)
+	if !reflect.DeepEqual(marks[0], m3) {
 		t.Errorf("first mark (-want +got):\n%s", cmp.Diff(m3, marks[0]))
 	}
 
@@ -59,8 +69,9 @@ func TestRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	found, err := r.Endpoints(t.Context())
-	if err != nil || len(found) != 1 || found[0].Report == nil {
-		t.Fatalf("with a report: %+v, %v", found, err)
+	expect.NoError(t, err)
+	if len(found) != 1 || found[0].Report == nil {
+		t.Fatalf("got the endpoints %+v, want one, with a report", found)
 	}
 	if !reflect.DeepEqual(*found[0].Report, report) {
 		t.Errorf("report (-want +got):\n%s", cmp.Diff(report, *found[0].Report))
@@ -96,9 +107,12 @@ func TestRegistryForgets(t *testing.T) {
 	if err := r.Forget(t.Context(), Report{Host: "cp-1", File: "/a.yaml"}); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := r.Endpoints(t.Context()); err != nil || len(found) != 1 || found[0].Label() != "cp-2" {
-		t.Errorf("%+v, %v", found, err)
+	found, err := r.Endpoints(t.Context())
+	expect.NoError(t, err)
+	if len(found) != 1 {
+		t.Fatalf("got the endpoints %+v, want 1", found)
 	}
+	expect.Equal(t, "remaining endpoint", found[0].Label(), "cp-2")
 }
 
 // Several Kubernetes clusters can share an etcd, each with its own prefix.
@@ -183,9 +197,8 @@ func TestRegistryKeepsToOneCluster(t *testing.T) {
 	}
 	one.closed = true
 	err := r.Withdraw(t.Context(), Withdrawal{ID: 7, Name: "m1"})
-	if err == nil || !strings.Contains(err.Error(), two.endpoint+" belongs to cluster ") || !errors.Is(err, errClosed) {
-		t.Errorf("error %v", err)
-	}
+	expect.ErrorIs(t, err, errClosed)
+	expect.Contains(t, err, two.endpoint+" belongs to cluster ")
 	if r, err := two.client.Get(t.Context(), "etcdha/withdrawn/7"); err != nil || r.Count != 0 {
 		t.Errorf("the other cluster has %v, %v", r, err)
 	}

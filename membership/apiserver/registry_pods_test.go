@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The pod of a stacked apiserver shows that it uses only the member of its own host. So the removal of another member does not
@@ -33,13 +35,15 @@ func TestPodShowsTheServers(t *testing.T) {
 		"half of it":             {pod[:len(pod)/2], nil},
 	} {
 		r, port := podReport(&mvccpb.KeyValue{Value: []byte(c.value)}, members)
-		if (r == nil) != (c.want == nil) || r != nil && (!slices.Equal(r.Members, c.want) || port != "6443") {
-			t.Errorf("%s: %+v, port %s", name, r, port)
+		if (r == nil) != (c.want == nil) {
+			t.Errorf("%s: got the report %+v, want the members %v", name, r, c.want)
 			continue
 		}
 		if r == nil {
 			continue
 		}
+		expect.Equal(t, name+": members", r.Members, c.want)
+		expect.Equal(t, name+": port", port, "6443")
 		e := []Endpoint{{Address: "192.0.2.10", Report: r}}
 		for id, waits := range map[uint64]int{1: 1, 3: 0} {
 			if got := Unconfirmed(e, 0xc1, Withdrawal{ID: id, Revision: 4711}, nil); len(got) != waits || e[0].Label() != "cp1 (192.0.2.10)" {
@@ -56,9 +60,13 @@ func TestRegistryReadsPods(t *testing.T) {
 	put(t, e, "/registry/"+leasesPrefix+"192.0.2.10", "")
 	put(t, e, "/registry/"+podsPrefix+"cp1", string(stored(t, "pod.pb")))
 	found, err := r.Endpoints(t.Context())
-	if err != nil || len(found) != 1 || found[0].Report == nil || found[0].Report.Host != "cp1" || found[0].Report.Topology != Stacked || len(found[0].Report.Members) != 1 {
-		t.Errorf("%+v, %v", found, err)
+	expect.NoError(t, err)
+	if len(found) != 1 || found[0].Report == nil {
+		t.Fatalf("got the endpoints %+v, want one, with a report", found)
 	}
+	expect.Equal(t, "host", found[0].Report.Host, "cp1")
+	expect.Equal(t, "topology", found[0].Report.Topology, Stacked)
+	expect.Equal(t, "number of members", len(found[0].Report.Members), 1)
 	put(t, e, "/registry/"+endpointsKey, string(stored(t, "endpoints.pb")))
 	if found, err = r.Endpoints(t.Context()); err != nil {
 		t.Errorf("on another port: %+v, %v", found, err)
@@ -89,8 +97,9 @@ func TestPodCountsBesideAReport(t *testing.T) {
 	put(t, e, "/registry/"+leasesPrefix+"192.0.2.10", "")
 	put(t, e, "/registry/"+podsPrefix+"cp1", string(stored(t, "pod.pb")))
 	found, err := r.Endpoints(t.Context())
-	if err != nil || len(found) != 1 || found[0].Report == nil {
-		t.Fatalf("%+v, %v", found, err)
+	expect.NoError(t, err)
+	if len(found) != 1 || found[0].Report == nil {
+		t.Fatalf("got the endpoints %+v, want one, with a report", found)
 	}
 	here, own := found[0].Report.ClusterID, found[0].Report.Members[0]
 	for name, c := range map[string]struct {
@@ -109,8 +118,11 @@ func TestPodCountsBesideAReport(t *testing.T) {
 			t.Fatal(err)
 		}
 		found, err := r.Endpoints(t.Context())
-		if err != nil || len(found) != 1 || found[0].Report.Topology != External {
-			t.Fatalf("%s: %+v, %v", name, found, err)
+		if err != nil || len(found) != 1 {
+			t.Fatalf("%s: got the endpoints %+v and the error %v, want one endpoint", name, found, err)
+		}
+		if got := found[0].Report.Topology; got != External {
+			t.Fatalf("%s: got the topology %v, want %v", name, got, External)
 		}
 		for id, confirmed := range map[uint64]bool{own: false, own + 1: c.counts} {
 			if got := Unconfirmed(found, here, Withdrawal{ID: id, Revision: 4711}, nil); (len(got) == 0) != confirmed {

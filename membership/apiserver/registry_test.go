@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestUnconfirmed(t *testing.T) {
@@ -46,9 +46,11 @@ func TestUnconfirmed(t *testing.T) {
 	} {
 		e := Endpoint{Address: "192.0.2.21", Port: 6443, Report: c.report}
 		got := Unconfirmed([]Endpoint{e}, cluster, mark, c.excused)
-		if want := c.want; (len(got) == 1 && reflect.DeepEqual(got[0], e)) != want || !want && len(got) != 0 {
-			t.Errorf("%s: %+v", name, got)
+		var want []Endpoint
+		if c.want {
+			want = []Endpoint{e}
 		}
+		expect.Equal(t, name, got, want)
 	}
 	// An apiserver that is not in default/kubernetes is restarting, or its host is down.
 	gone := Endpoint{Report: report(func(r *Report) { r.Revision = 99 })}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A replaced file keeps mode, owner, group and attributes such as the SELinux context, except those that
@@ -44,9 +45,10 @@ func TestReplaceKeepsAttributes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if stat := info.Sys().(*syscall.Stat_t); info.Mode() != 0o644 || int(stat.Uid) != uid || int(stat.Gid) != gid {
-		t.Errorf("mode %v, owner %d:%d", info.Mode(), stat.Uid, stat.Gid)
-	}
+	stat := info.Sys().(*syscall.Stat_t)
+	expect.Equal(t, "mode", info.Mode(), 0o644)
+	expect.Equal(t, "owner", int(stat.Uid), uid)
+	expect.Equal(t, "group", int(stat.Gid), gid)
 	for name, want := range attributes {
 		value, err := readAttribute(func(buffer []byte) (int, error) { return unix.Getxattr(path, name, buffer) })
 		if string(value) != want || err != nil {

@@ -123,8 +123,12 @@ func (n *node) endsWell(point int) {
 		n.t.Errorf("point %d: Resume: %v", point, err)
 	}
 	f := n.file()
-	if !slices.Equal(f.Servers, three) && (!slices.Equal(f.Servers, five) || n.Broken != nil) {
-		n.t.Errorf("point %d: the list is %q", point, f.Servers)
+	allowed := [][]string{three}
+	if n.Broken == nil {
+		allowed = append(allowed, five)
+	}
+	if !slices.ContainsFunc(allowed, func(list []string) bool { return slices.Equal(list, f.Servers) }) {
+		n.t.Errorf("point %d: got the list %q, want one of %q", point, f.Servers, allowed)
 	}
 	n.wantNothingLeft()
 	n.wantFile(f.Servers)

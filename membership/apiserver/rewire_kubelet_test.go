@@ -80,8 +80,11 @@ func (n *node) manifest() string {
 		}
 		_, after, ok := strings.Cut(string(data), "--etcd-servers=")
 		list, _, whole := strings.Cut(after, " # the members\n")
-		if !ok || !whole || !strings.HasSuffix(string(data), "name: kube-apiserver\n") {
-			n.t.Fatalf("%s is incomplete:\n%s", e.Name(), data)
+		if !ok || !whole {
+			n.t.Fatalf("%s has no complete list of servers:\n%s", e.Name(), data)
+		}
+		if !strings.HasSuffix(string(data), "name: kube-apiserver\n") {
+			n.t.Fatalf("%s lacks its last line:\n%s", e.Name(), data)
 		}
 		lists = append(lists, list)
 	}

@@ -3,6 +3,7 @@ package apiserver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var errAnotherList = errors.New("another list is the right one")
@@ -50,8 +52,12 @@ func TestMembersAreCheckedUnderTheLock(t *testing.T) {
 				return s.Recheck(m)
 			}
 			err := changed.Rewire(t.Context(), n.file(), five)
-			if !errors.Is(err, c.kind) || err == nil || err.Error() != c.want && !strings.HasPrefix(err.Error(), c.want) || errors.Is(err, ErrTakenBack) {
-				t.Errorf("%v", err)
+			expect.ErrorIs(t, err, c.kind)
+			if errors.Is(err, ErrTakenBack) {
+				t.Errorf("got the error %v, want one that is not ErrTakenBack", err)
+			}
+			if !strings.HasPrefix(fmt.Sprint(err), c.want) {
+				t.Errorf("got the error %v, want the prefix %q", err, c.want)
 			}
 			n.wantFile(three)
 			n.wantNothingLeft()
@@ -89,8 +95,10 @@ func TestTry(t *testing.T) {
 			}
 		}
 		err := n.site().Try(t.Context(), f, five)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %q", err, want)
+		if want == "" {
+			expect.ErrorIs(t, err, nil)
+		} else {
+			expect.Contains(t, err, want)
 		}
 		if _, err := os.Stat(n.copies()); err == nil || n.Restarts != 0 {
 			t.Errorf("%v, %d restarts", err, n.Restarts)
@@ -190,8 +198,10 @@ func TestTwoOnOneHost(t *testing.T) {
 		t.Error(err)
 	}
 	again, err := os.ReadFile(c.copies.lockPath())
-	if err != nil || string(again) != string(first) || !strings.HasPrefix(n.LockOwner, string(first)+"@") {
-		t.Errorf("the name of the owner was %q, is %q, and %q locked; %v", first, again, n.LockOwner, err)
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "name of the owner", string(again), string(first))
+	if want := string(first) + "@"; !strings.HasPrefix(n.LockOwner, want) {
+		t.Errorf("got the lock owner %q, want the prefix %q", n.LockOwner, want)
 	}
 	if names, err := filepath.Glob(filepath.Join(n.copies(), "*owner")); err != nil || len(names) != 1 {
 		t.Errorf("%q, %v", names, err)
@@ -214,7 +224,11 @@ func TestOwnersOfClones(t *testing.T) {
 		return name
 	}
 	original, clone := owner("cp-1"), owner("cp-2")
-	if original == clone || owner("cp-1") != original || len(original) <= len("@cp-1") {
-		t.Errorf("the original is %q, the clone is %q, and later the original is %q", original, clone, owner("cp-1"))
+	if original == clone {
+		t.Errorf("got the owner %q for the original and its clone, want two owners", original)
+	}
+	expect.Equal(t, "later owner of the original", owner("cp-1"), original)
+	if len(original) <= len("@cp-1") {
+		t.Errorf("got the owner %q, want a name before the host", original)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A refused change has no effects and takes no lock.
@@ -85,9 +86,12 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = s.Rewire(t.Context(), f, five)
-			if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(fail.Hint(err), c.hint) || errors.Is(err, fail.ErrUnsafe) == c.otherKind {
-				t.Errorf("%v (hint: %s)", err, fail.Hint(err))
+			if err == nil {
+				t.Fatalf("got no error, want %q", c.want)
 			}
+			expect.Contains(t, err, c.want)
+			expect.Contains(t, fail.Hint(err), c.hint)
+			expect.Equal(t, "the error is ErrUnsafe", errors.Is(err, fail.ErrUnsafe), !c.otherKind)
 			if after, err := os.ReadFile(n.path()); string(after) != string(before) || err != nil {
 				t.Errorf("the file has changed: %v\n%s", err, after)
 			}
@@ -113,19 +117,27 @@ func TestOwnApiserverIsAskedAgain(t *testing.T) {
 		"it is slow, and the last":    {late, 10 * time.Second, true, "no other apiserver is ready"},
 		"it does not answer any more": {late, 10 * time.Minute, true, ""},
 	} {
-		n := newNode(t, three)
-		n.DownOther = c.last
-		s, began := n.site(), n.Clock
-		s.Prober = probes(func(address string) error {
-			if address == s.Own && n.Restarts == 0 && n.Clock.Sub(began) < c.lasts {
-				return c.answer
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, three)
+			n.DownOther = c.last
+			s, began := n.site(), n.Clock
+			s.Prober = probes(func(address string) error {
+				if address == s.Own && n.Restarts == 0 && n.Clock.Sub(began) < c.lasts {
+					return c.answer
+				}
+				return n.Ready(t.Context(), address)
+			})
+			err := s.Rewire(t.Context(), n.file(), five)
+			if c.want == "" {
+				expect.ErrorIs(t, err, nil)
+				expect.Equal(t, "restarts", n.Restarts, 1)
+				return
 			}
-			return n.Ready(t.Context(), address)
+			expect.Contains(t, err, c.want)
+			if n.Restarts == 1 {
+				t.Error("got a restart, want none after a refusal")
+			}
 		})
-		err := s.Rewire(t.Context(), n.file(), five)
-		if (err == nil) != (c.want == "") || (err == nil) != (n.Restarts == 1) || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %d restarts, %v", name, n.Restarts, err)
-		}
 	}
 }
 
@@ -133,9 +145,10 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	n := newNode(t, three)
 	n.Clusters["https://10.0.9.1:2379"] = 0xc2
 	err := n.site().Rewire(t.Context(), n.file(), []string{"https://10.0.9.1:2379"})
-	if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "https://10.0.9.1:2379 has revision 48213 of cluster c2, https://10.0.0.1:2379 has revision 48213 of cluster c1") || !strings.Contains(fail.Hint(err), "--offline") {
-		t.Errorf("%v (hint: %s)", err, fail.Hint(err))
-	}
+	expect.ErrorIs(t, err, fail.ErrUnsafe)
+	expect.Contains(t, err,
+		"https://10.0.9.1:2379 has revision 48213 of cluster c2, https://10.0.0.1:2379 has revision 48213 of cluster c1")
+	expect.Contains(t, fail.Hint(err), "--offline")
 	for _, s := range three { // none of them answers, as after a disaster
 		delete(n.Clusters, s)
 	}

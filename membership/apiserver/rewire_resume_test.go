@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // left returns a node whose change from three to five servers was interrupted in a stage. The file has this
@@ -33,18 +34,20 @@ func TestResumeKeepsTheNewListThatServes(t *testing.T) {
 	n := left(t, stageRestoring, five)
 	n.pass(5 * time.Minute)
 	restarts := n.Restarts
-	if before, interrupted, err := n.site().Interrupted(n.file()); err != nil || !interrupted || !slices.Equal(before, three) {
-		t.Errorf("interrupted: %t, %v, before it %q", interrupted, err, before)
-	}
+	before, interrupted, err := n.site().Interrupted(n.file())
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "interrupted", interrupted, true)
+	expect.Equal(t, "servers before the change", before, three)
 	if err := n.site().Resume(t.Context(), n.file()); err != nil {
 		t.Error(err)
 	}
 	n.wantFile(five)
 	n.wantServing(five)
 	n.wantNothingLeft()
-	if _, interrupted, err := n.site().Interrupted(n.file()); err != nil || interrupted || n.Restarts != restarts {
-		t.Errorf("interrupted: %t, %v; %d restarts", interrupted, err, n.Restarts-restarts)
-	}
+	_, interrupted, err = n.site().Interrupted(n.file())
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "interrupted after Resume", interrupted, false)
+	expect.Equal(t, "restarts by Resume", n.Restarts-restarts, 0)
 }
 
 // If no server of the old list answers, the list is not restored and the apiserver is not restarted. The
@@ -67,9 +70,9 @@ func TestResumeKeepsListIfOldServersAreDead(t *testing.T) {
 			restarts := 0
 			s.Restart = func(context.Context) error { restarts++; return nil }
 			err := s.Resume(t.Context(), n.file())
-			if err == nil || !strings.Contains(err.Error(),
-				"none of the old etcd servers is responding: https://10.0.0.1:2379: connection refused") || fail.Hint(err) == "" {
-				t.Errorf("%v (hint: %s)", err, fail.Hint(err))
+			expect.Contains(t, err, "none of the old etcd servers is responding: https://10.0.0.1:2379: connection refused")
+			if fail.Hint(err) == "" {
+				t.Errorf("got no hint with the error %v, want one", err)
 			}
 			n.wantFile(c.list)
 			n.wantNothingLeft()
@@ -128,9 +131,10 @@ func TestResumeDoesNotRestartTheLastOne(t *testing.T) {
 			if err := s.Resume(t.Context(), n.file()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "no other apiserver is ready") {
 				t.Errorf("%v", err)
 			}
-			if _, interrupted, err := s.Interrupted(n.file()); !interrupted || err != nil || n.Downtime != downtime {
-				t.Errorf("interrupted: %t, %v; down for %d s", interrupted, err, n.Downtime-downtime)
-			}
+			_, interrupted, err := s.Interrupted(n.file())
+			expect.ErrorIs(t, err, nil)
+			expect.Equal(t, "interrupted", interrupted, true)
+			expect.Equal(t, "seconds of downtime", n.Downtime-downtime, 0)
 			n.DownOther = false
 			if err := s.Resume(t.Context(), n.file()); err != nil {
 				t.Error(err)

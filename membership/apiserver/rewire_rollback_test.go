@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -18,11 +19,9 @@ func TestNeverReady(t *testing.T) {
 	n := newNode(t, three)
 	n.Broken = five[4:]
 	err := n.site().Rewire(t.Context(), n.file(), five)
-	if err == nil || !strings.Contains(err.Error(), "kube-apiserver is not ready after 3m0s: 127.0.0.1:6443 is not ready: etcd failed; "+
-		"the old file was restored, and kube-apiserver is ready again") ||
-		!strings.Contains(fail.Hint(err), "--wait") {
-		t.Errorf("%v (hint: %s)", err, fail.Hint(err))
-	}
+	expect.Contains(t, err, "kube-apiserver is not ready after 3m0s: 127.0.0.1:6443 is not ready: etcd failed; "+
+		"the old file was restored, and kube-apiserver is ready again")
+	expect.Contains(t, fail.Hint(err), "--wait")
 	n.wantFile(three)
 	n.wantServing(three)
 	n.wantNothingLeft()
@@ -39,8 +38,9 @@ func TestNeverReadyAgain(t *testing.T) {
 	n := newNode(t, three)
 	n.Broken = five[2:]
 	err := n.site().Rewire(t.Context(), n.file(), five)
-	if err == nil || strings.Count(err.Error(), "etcd failed") != 2 || !strings.Contains(err.Error(), "the old file was restored, but kube-apiserver is not ready after 4m0s") {
-		t.Error(err)
+	expect.Contains(t, err, "the old file was restored, but kube-apiserver is not ready after 4m0s")
+	if strings.Count(fmt.Sprint(err), "etcd failed") != 2 {
+		t.Errorf(`got the error %v, want "etcd failed" twice in it`, err)
 	}
 	n.wantFile(three)
 	n.wantNothingLeft() // the file needs no further change

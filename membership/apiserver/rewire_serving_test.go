@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -56,8 +57,10 @@ func TestServing(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			host := &seen{c.processes, c.ready}
 			err := (&Site{Host: host, Prober: host, Own: "127.0.0.1:6443"}).Serving(t.Context(), f)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-				t.Errorf("Serving: %v, want %q", err, c.want)
+			if c.want == "" {
+				expect.ErrorIs(t, err, nil)
+			} else {
+				expect.Contains(t, err, c.want)
 			}
 			if old := strings.HasSuffix(c.want, "a different --etcd-servers list"); errors.Is(err, ErrOldList) != old {
 				t.Errorf("%v is an ErrOldList: %t", err, !old)

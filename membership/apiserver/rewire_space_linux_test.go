@@ -59,8 +59,11 @@ func TestNoSpace(t *testing.T) {
 				t.Fatalf("%v: %s", err, out)
 			}
 			said := strings.TrimSpace(string(out))
-			if !strings.HasPrefix(said, c.want) || c.want != "<nil>" && !strings.HasSuffix(said, "file too large") {
-				t.Errorf("the output is %q", said)
+			if !strings.HasPrefix(said, c.want) {
+				t.Errorf("got %q, want the prefix %q", said, c.want)
+			}
+			if want := "file too large"; c.want != "<nil>" && !strings.HasSuffix(said, want) {
+				t.Errorf("got %q, want the suffix %q", said, want)
 			}
 			servers := three
 			if c.want == "<nil>" {

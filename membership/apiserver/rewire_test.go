@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -35,8 +37,12 @@ func TestRewire(t *testing.T) {
 
 	// The copy is the old file, readable only by its owner.
 	copies, err := filepath.Glob(filepath.Join(n.copies(), "*Z"))
-	if err != nil || len(copies) != 1 || !strings.HasSuffix(copies[0], "%2Fmanifests%2Fkube-apiserver.yaml.20260301T120100.000000000Z") {
-		t.Fatalf("copies: %q, %v", copies, err)
+	expect.NoError(t, err)
+	if len(copies) != 1 {
+		t.Fatalf("got the copies %+v, want 1", copies)
+	}
+	if want := "%2Fmanifests%2Fkube-apiserver.yaml.20260301T120100.000000000Z"; !strings.HasSuffix(copies[0], want) {
+		t.Fatalf("got the copy %q, want the suffix %q", copies[0], want)
 	}
 	if info, err := os.Stat(copies[0]); err != nil || info.Mode() != 0o600 {
 		t.Errorf("mode of the copy: %v, %v", info.Mode(), err)
@@ -79,11 +85,11 @@ func TestChangedWithoutRestart(t *testing.T) {
 	}
 	s := n.site()
 	for _, err := range []error{s.Rewire(t.Context(), f, five), s.Try(t.Context(), f, five)} {
-		if !errors.Is(err,
-			ErrOldList) || err.Error() != unit+" already lists these servers, but process 4712 is still running with a different "+
-			"--etcd-servers list" ||
-			!strings.HasSuffix(fail.Hint(err), "systemctl restart kube-apiserver.service") {
-			t.Errorf("%v (hint: %s)", err, fail.Hint(err))
+		expect.ErrorIs(t, err, ErrOldList)
+		expect.Equal(t, "error", fmt.Sprint(err),
+			unit+" already lists these servers, but process 4712 is still running with a different --etcd-servers list")
+		if want := "systemctl restart kube-apiserver.service"; !strings.HasSuffix(fail.Hint(err), want) {
+			t.Errorf("got the hint %q, want the suffix %q", fail.Hint(err), want)
 		}
 	}
 	n.rewrite(five)
@@ -153,8 +159,10 @@ func TestTenCopiesAreKept(t *testing.T) {
 		}
 	}
 	names, err := copies{dir: n.copies(), file: n.path()}.list()
-	if err != nil || len(names) != keptCopies || !slices.IsSortedFunc(names, func(a, b string) int { return strings.Compare(b, a) }) {
-		t.Errorf("%q, %v", names, err)
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "number of copies", len(names), keptCopies)
+	if !slices.IsSortedFunc(names, func(a, b string) int { return strings.Compare(b, a) }) {
+		t.Errorf("got the copies %q, want the newest first", names)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -278,9 +279,12 @@ func (n *node) wantFile(servers []string) {
 // wantServing checks that one process runs with the list, and is ready.
 func (n *node) wantServing(servers []string) {
 	n.t.Helper()
-	if err := n.answers(); err != nil || len(n.Running) != 1 || !slices.Equal(serversOf(n.Running[0].Process), servers) {
-		n.t.Errorf("%v: %+v runs, want %q", err, n.Running, servers)
+	expect.ErrorIs(n.t, n.answers(), nil)
+	if len(n.Running) != 1 {
+		n.t.Errorf("got the processes %+v, want one with %q", n.Running, servers)
+		return
 	}
+	expect.Equal(n.t, "servers of the process", serversOf(n.Running[0].Process), servers)
 }
 
 // wantNothingLeft checks that there is no record of a change.

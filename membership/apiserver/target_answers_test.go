@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Servers with URLs that no member has are identified by their answers. They keep their spelling, and their
@@ -42,9 +44,9 @@ func TestChooseByAnswers(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := Choose(Wish{Current: c.current, Members: c.members, Addresses: []string{"10.0.0.1"}, Secure: true, Answers: c.answers})
-			if left := describe(got.LeftOut); err != nil || !slices.Equal(got.Servers, c.want) || left != c.left {
-				t.Errorf("%q, left out: %s, %v\nwant %q, left out: %s", got.Servers, left, err, c.want, c.left)
-			}
+			expect.ErrorIs(t, err, nil)
+			expect.Equal(t, "servers", got.Servers, c.want)
+			expect.Equal(t, "left out", describe(got.LeftOut), c.left)
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -110,8 +111,12 @@ func TestChoose(t *testing.T) {
 			w := Wish{Current: c.current, Topology: c.topology, Members: c.members, Addresses: []string{"10.0.0.1", "fd00:0::1"}, Secure: !c.plain}
 			got, err := Choose(w)
 			if c.refused != "" {
-				if !errors.Is(err, fail.ErrUnsafe) || !strings.HasPrefix(err.Error(), c.refused) || got.Servers != nil {
-					t.Errorf("%v, %v; want %s", got, err, c.refused)
+				expect.ErrorIs(t, err, fail.ErrUnsafe)
+				if !strings.HasPrefix(fmt.Sprint(err), c.refused) {
+					t.Errorf("got the error %v, want the prefix %q", err, c.refused)
+				}
+				if got.Servers != nil {
+					t.Errorf("got the servers %q, want nil", got.Servers)
 				}
 				if stays := strings.Contains(c.refused, "this host, is w") || strings.HasPrefix(c.refused,
 					"no etcd member"); stays && !strings.Contains(fail.Hint(err), "--topology external") {
@@ -119,9 +124,9 @@ func TestChoose(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || !slices.Equal(got.Servers, c.want) || describe(got.LeftOut) != c.left {
-				t.Errorf("%q, left out: %s, %v\nwant %q, left out: %s", got.Servers, describe(got.LeftOut), err, c.want, c.left)
-			}
+			expect.ErrorIs(t, err, nil)
+			expect.Equal(t, "servers", got.Servers, c.want)
+			expect.Equal(t, "left out", describe(got.LeftOut), c.left)
 		})
 	}
 	if _, err := Choose(Wish{Current: at(1), Topology: "ring", Members: members(1)}); !errors.Is(err, fail.ErrUsage) {

@@ -52,8 +52,14 @@ func fuzzRead(t *testing.T, host fstest.MapFS, name string) {
 	}
 	host[f.Path[1:]] = &fstest.MapFile{Data: after}
 	again, err := Read(host, name)
-	if err != nil || !slices.Equal(again.Servers, target) || again.Path != f.Path {
-		t.Fatalf("%q became %q, which reads %+v, %v", f.Data(), after, again, err)
+	if err != nil {
+		t.Fatalf("%q became %q, which cannot be read: %v", f.Data(), after, err)
+	}
+	if !slices.Equal(again.Servers, target) {
+		t.Fatalf("%q became %q: got the servers %q, want %q", f.Data(), after, again.Servers, target)
+	}
+	if again.Path != f.Path {
+		t.Fatalf("%q became %q: got the path %s, want %s", f.Data(), after, again.Path, f.Path)
 	}
 	if err := checkOnlyListDiffers(string(f.Data()), string(after), f.Servers, target); err != nil {
 		t.Fatalf("%q became %q: %v", f.Data(), after, err)

@@ -7,6 +7,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // pod returns a manifest with a container that has these fields.
@@ -94,8 +95,12 @@ func refused(t *testing.T, err error, reason string) {
 	if !errors.As(err, &refusal) || !errors.Is(err, fail.ErrUnsafe) {
 		t.Fatalf("%v is not a refusal", err)
 	}
-	if !strings.Contains(err.Error(), reason) || refusal.Instead == "" || !strings.HasPrefix(refusal.Path, "/") {
-		t.Errorf("refused with %q instead of %q, hint %q", err, reason, refusal.Instead)
+	expect.Contains(t, err, reason)
+	if refusal.Instead == "" {
+		t.Errorf("got no hint with the refusal %q, want one", err)
+	}
+	if !strings.HasPrefix(refusal.Path, "/") {
+		t.Errorf("got the path %q in the refusal %q, want an absolute path", refusal.Path, err)
 	}
 }
 

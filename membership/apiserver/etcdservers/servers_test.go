@@ -1,12 +1,12 @@
 package etcdservers
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The flag is split at commas, without the rules of CSV.
@@ -49,13 +49,16 @@ func TestCheckServers(t *testing.T) {
 		"https://root:p%w@b:2379":              "server 1 of the list has a user name or password",
 		"https://" + strings.Repeat("a.", 130): "not a valid hostname or IP address",
 	} {
-		err := CheckServers(strings.Fields(list))
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want) || !errors.Is(err, fail.ErrUsage)) {
-			t.Errorf("%q: %v, not %q", list, err, want)
-		}
-		if err != nil && (strings.Contains(err.Error(), "pw") || strings.Contains(err.Error(), "p%w")) {
-			t.Errorf("the error for %q contains a password: %v", list, err)
-		}
+		t.Run(list, func(t *testing.T) {
+			err := CheckServers(strings.Fields(list))
+			if want == "" {
+				expect.NoError(t, err)
+				return
+			}
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, want)
+			expect.Omits(t, err, "pw", "p%w") // the passwords
+		})
 	}
 }
 

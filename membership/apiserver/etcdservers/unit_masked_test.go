@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A masked unit hides the unit of the package.
@@ -37,7 +39,8 @@ func TestMaskedDropin(t *testing.T) {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	host[unitPath[1:]+".d/etcd.conf"] = &fstest.MapFile{Data: []byte("/dev/null"), Mode: fs.ModeSymlink | 0o777}
-	if f, err = Read(host, vendored); err != nil || f.Path != vendored || strings.Join(f.Servers, ",") != twoServers {
-		t.Fatalf("%+v, %v", f, err)
-	}
+	f, err = Read(host, vendored)
+	expect.NoError(t, err)
+	expect.Equal(t, "path", f.Path, vendored)
+	expect.Equal(t, "servers", strings.Join(f.Servers, ","), twoServers)
 }

@@ -3,11 +3,13 @@ package etcdservers
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const (
@@ -216,10 +218,14 @@ func TestRefusedChanges(t *testing.T) {
 func TestEndsOfLines(t *testing.T) {
 	unit := serviceWith(`ExecStart=/usr/bin/kube-apiserver \`, "# a comment", "--etcd-servers="+twoServers+` \`, "--v=2")
 	for _, end := range []string{"\n", "\r\n", "\n\r", "\r"} {
-		f, err := Read(on(map[string]string{unitPath: strings.ReplaceAll(unit, "\n", end)}), unitPath)
-		if err != nil || len(f.Args) != 3 || strings.Join(f.Servers, ",") != twoServers {
-			t.Errorf("%q: %+v, %v", end, f, err)
-		}
+		t.Run(strconv.Quote(end), func(t *testing.T) {
+			f, err := Read(on(map[string]string{unitPath: strings.ReplaceAll(unit, "\n", end)}), unitPath)
+			expect.NoError(t, err)
+			if len(f.Args) != 3 {
+				t.Errorf("got the arguments %q, want 3", f.Args)
+			}
+			expect.Equal(t, "servers", strings.Join(f.Servers, ","), twoServers)
+		})
 	}
 }
 
@@ -257,9 +263,9 @@ func TestUnitsWithoutAList(t *testing.T) {
 func TestTemplateHasNoNameToRestart(t *testing.T) {
 	const template = "/etc/systemd/system/kube-apiserver@.service"
 	f, err := Read(on(map[string]string{template: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers)}), template)
-	if err != nil || f.Unit != "" || f.Path != template {
-		t.Fatalf("%+v, %v", f, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "unit", f.Unit, "")
+	expect.Equal(t, "path", f.Path, template)
 }
 
 // An older content of the file is read together with the current other files of the unit.
@@ -273,8 +279,12 @@ func TestHoldingAnOlderContent(t *testing.T) {
 		t.Fatal(err)
 	}
 	older, err := f.Holding([]byte("OPTS=--etcd-servers=https://10.0.0.9:2379\n"))
-	if err != nil || older.Path != "/etc/flags" || !slices.Equal(older.Servers, []string{"https://10.0.0.9:2379"}) {
-		t.Fatalf("%+v, %v", older, err)
+	expect.NoError(t, err)
+	if older.Path != "/etc/flags" {
+		t.Fatalf("got the path %s, want /etc/flags", older.Path)
+	}
+	if want := []string{"https://10.0.0.9:2379"}; !slices.Equal(older.Servers, want) {
+		t.Fatalf("got the servers %q, want %q", older.Servers, want)
 	}
 	again, err := older.With(f.Servers)
 	if err != nil || string(again) != "OPTS=--etcd-servers="+twoServers+"\n" {

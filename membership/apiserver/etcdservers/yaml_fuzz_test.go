@@ -49,9 +49,14 @@ func FuzzWith(f *testing.F) {
 			return
 		}
 		after := mustRead(t, name, there)
-		if !slices.Equal(after.Servers, target) || after.Form != before.Form || after.Path != before.Path ||
-			!slices.Equal(withoutServers(after.Args), withoutServers(before.Args)) {
-			t.Fatalf("%q reads %q %q in\n%s", target, after.Servers, after.Args, there)
+		if !slices.Equal(after.Servers, target) {
+			t.Fatalf("got the servers %q, want %q, in\n%s", after.Servers, target, there)
+		}
+		if after.Form != before.Form || after.Path != before.Path {
+			t.Fatalf("got %v at %s, want %v at %s, in\n%s", after.Form, after.Path, before.Form, before.Path, there)
+		}
+		if got, want := withoutServers(after.Args), withoutServers(before.Args); !slices.Equal(got, want) {
+			t.Fatalf("got the other arguments %q, want %q, in\n%s", got, want, there)
 		}
 		if CheckServers(before.Servers) != nil {
 			return
