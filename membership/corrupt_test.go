@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -173,10 +174,10 @@ func TestNobodyIsCorruptBeforeTheComparison(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := o.AlarmFinding(o.Alarms[0])
-	advisesHashes := strings.Contains(f.Text, "must be compared to find the corrupt") && f.Remedy == "etcdha member status --hash"
-	if o.State().Count().Able != 3 || o.Outlived(o.Alarms[0]) || !advisesHashes {
-		t.Errorf("%s; %s", o.State().Count(), inLine(f))
-	}
+	expect.Equal(t, "able voters", o.State().Count().Able, 3)
+	expect.Equal(t, "the alarm is outlived", o.Outlived(o.Alarms[0]), false)
+	expect.Contains(t, f.Text, "must be compared to find the corrupt")
+	expect.Equal(t, "remedy", f.Remedy, "etcdha member status --hash")
 }
 
 // Under a CORRUPT alarm, members with the right data are kept, whichever member the alarm names.
@@ -203,8 +204,13 @@ func TestStepsUnderACorruptAlarm(t *testing.T) {
 			cluster.StartsAfter = 1
 			e := membership.Executor{Client: cluster, Endpoints: cluster.Endpoints(), Who: "test", Now: cluster.Now, Sleep: cluster.Sleep}
 			_, err := e.Run(t.Context(), c.goal)
-			if c.refused == "" && err != nil || c.refused != "" && (!errors.Is(err, fail.ErrUnsafe) || !strings.HasPrefix(fmt.Sprint(err), c.refused)) {
-				t.Errorf("%v (hint: %s), want %q", err, fail.Hint(err), c.refused)
+			if c.refused == "" {
+				expect.ErrorIs(t, err, nil)
+			} else {
+				expect.ErrorIs(t, err, fail.ErrUnsafe)
+				if !strings.HasPrefix(fmt.Sprint(err), c.refused) {
+					t.Errorf("got the error %v, want the prefix %q", err, c.refused)
+				}
 			}
 			var voters []string
 			for _, m := range lookFrom(t, cluster).Members {

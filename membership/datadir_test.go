@@ -2,6 +2,7 @@ package membership_test
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -75,8 +77,10 @@ func TestDirectoryInUseIsNotMoved(t *testing.T) {
 	}
 	defer b.Close()
 	err = membership.MoveAside(dir, "abc")
-	if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) == "" || err.Error() != "data directory "+dir+" is in use by a running etcd" {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
+	expect.ErrorIs(t, err, fail.ErrUnsafe)
+	expect.Equal(t, "error", fmt.Sprint(err), "data directory "+dir+" is in use by a running etcd")
+	if fail.Hint(err) == "" {
+		t.Errorf("got no hint with the error %v, want one", err)
 	}
 	if _, err := os.Stat(db); err != nil {
 		t.Error(err)

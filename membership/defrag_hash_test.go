@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -25,9 +26,11 @@ func TestDefragComparesTheVotersOnce(t *testing.T) {
 			t.Errorf("%s computed %d hashes", endpoint, n)
 		}
 	}
-	if last == nil || last.Leader != c.ID("m2") || !last.Outlived(last.Alarms[0]) {
-		t.Errorf("observed last was %+v", last)
+	if last == nil {
+		t.Fatal("got no observation, want one")
 	}
+	expect.Equal(t, "leader in the last observation", last.Leader, c.ID("m2"))
+	expect.Equal(t, "the alarm is outlived", last.Outlived(last.Alarms[0]), true)
 }
 
 type countingHashes struct {

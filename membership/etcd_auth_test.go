@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
@@ -45,9 +46,10 @@ func TestAuthentication(t *testing.T) {
 		"disarming an alarm requires etcd's root role": reader.Disarm(t.Context(), at,
 			membership.Alarm{MemberID: 1, Type: membership.NoSpace}),
 	} {
-		if err == nil || !strings.Contains(fail.Hint(err), want) || strings.Contains(err.Error(), "hunter") {
-			t.Errorf("%v (hint: %s), want %s", err, fail.Hint(err), want)
+		if !strings.Contains(fail.Hint(err), want) {
+			t.Errorf("got the error %v with the hint %q, want the hint %q", err, fail.Hint(err), want)
 		}
+		expect.Omits(t, err, "hunter") // the password
 	}
 	if got := seen(look(t, reader, at)); got != "m1 leader able" {
 		t.Errorf("the reader sees %s", got)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
@@ -132,9 +133,11 @@ func TestRealMembersAreLost(t *testing.T) {
 		return wait.That(!o.HasQuorum && o.Leader == 0, "%s", seen(o))
 	})
 	left := o.Members[indexOf(o, "m1")]
-	if left.Status == nil || len(o.Members) != 3 || len(o.Lists) != 1 {
-		t.Errorf("of what is left: %s", seen(o))
+	if left.Status == nil {
+		t.Errorf("got no status of m1, want one: %s", seen(o))
 	}
+	expect.Equal(t, "number of members", len(o.Members), 3)
+	expect.Equal(t, "number of member lists", len(o.Lists), 1)
 	if lost := texts(membership.Findings(o), "quorum-lost"); len(lost) != 1 || !strings.Contains(lost[0], "m1 (term ") {
 		t.Errorf("findings: %q", lost)
 	}
@@ -248,9 +251,11 @@ func TestClusterWithoutSpace(t *testing.T) {
 		return nil
 	})
 	o := look(t, client, at)
-	if !o.Alarmed(membership.NoSpace) || len(o.Members[0].Alarms) != 1 || o.State().Count().Able != 1 {
-		t.Errorf("alarms %v, %v; %s", o.Alarms, o.Members[0].Alarms, seen(o))
+	if !o.Alarmed(membership.NoSpace) {
+		t.Errorf("got the alarms %v, want %v", o.Alarms, membership.NoSpace)
 	}
+	expect.Equal(t, "number of alarms of the member", len(o.Members[0].Alarms), 1)
+	expect.Equal(t, "able voters of "+seen(o), o.State().Count().Able, 1)
 	if errs := o.Members[0].Status.Errors; len(errs) > 0 {
 		t.Errorf("beside the alarm: %q", errs)
 	}

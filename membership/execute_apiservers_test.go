@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -177,10 +178,13 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	began := c.Now()
 	_, err := op.Run(t.Context(), membership.Remove("m3"))
 	used, is := errors.AsType[*membership.StillUsed](err)
-	namesHost := is && slices.Equal(used.Hosts, []string{"192.0.2.22"})
-	if !namesHost || errors.Is(err, fail.ErrUnsafe) ||
-		err.Error() != "remove m3: after 1m0s, m3 may still be used by kube-apiserver on 192.0.2.22" {
-		t.Errorf("error %v", err)
+	if !is {
+		t.Fatalf("got the error %v, want a StillUsed", err)
+	}
+	expect.Equal(t, "hosts", used.Hosts, []string{"192.0.2.22"})
+	expect.Equal(t, "error", fmt.Sprint(err), "remove m3: after 1m0s, m3 may still be used by kube-apiserver on 192.0.2.22")
+	if errors.Is(err, fail.ErrUnsafe) {
+		t.Errorf("got the error %v, want one that is not ErrUnsafe", err)
 	}
 	if hint := fail.Hint(err); hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
 		t.Errorf("hint %q", hint)
@@ -275,20 +279,20 @@ func TestApiserversCannotBeAsked(t *testing.T) {
 		"it lasts":           {fails: []error{passing, passing, passing}, want: passing},
 		"it will never pass": {fails: []error{unsafe}, want: unsafe},
 	} {
-		c := membershiptest.New(t, threeVoters)
-		h := &hosts{c: c, fails: s.fails}
-		op := newOperator(c, c)
-		op.Apiservers = h
-		_, err := op.Run(t.Context(), membership.Remove("m3"))
-		if s.want == nil {
-			if err != nil {
-				t.Errorf("%s: %v", name, err)
+		t.Run(name, func(t *testing.T) {
+			c := membershiptest.New(t, threeVoters)
+			h := &hosts{c: c, fails: s.fails}
+			op := newOperator(c, c)
+			op.Apiservers = h
+			_, err := op.Run(t.Context(), membership.Remove("m3"))
+			expect.ErrorIs(t, err, s.want)
+			if s.want == nil {
+				return
 			}
-			continue
-		}
-		if !errors.Is(err, s.want) || len(c.Changes()) > 0 ||
-			!strings.HasPrefix(err.Error(), "cannot prepare the removal of m3: ") {
-			t.Errorf("%s: error %v, changes %q", name, err, c.Changes())
-		}
+			if want := "cannot prepare the removal of m3: "; !strings.HasPrefix(fmt.Sprint(err), want) {
+				t.Errorf("got the error %v, want the prefix %q", err, want)
+			}
+			expect.Equal(t, "changes", c.Changes(), nil)
+		})
 	}
 }

@@ -87,8 +87,11 @@ func TestMemberDiesBetweenSteps(t *testing.T) {
 		if _, err := again.Run(t.Context(), reach(t, w.target)); err != nil {
 			t.Fatalf("seed %d: %s is back: %v\n%s\nchanges %q", seed, f.victim, err, c, c.Changes())
 		}
-		if f.lost || !c.HasQuorum() || members(observe(t, c)) != w.end() {
-			t.Fatalf("seed %d: %s died: quorum was lost: %v\n%s\nchanges %q", seed, f.victim, f.lost, c, c.Changes())
+		if f.lost || !c.HasQuorum() {
+			t.Fatalf("seed %d: %s died, and quorum was lost\n%s\nchanges %q", seed, f.victim, c, c.Changes())
+		}
+		if got := members(observe(t, c)); got != w.end() {
+			t.Fatalf("seed %d: %s died: got the members %s, want %s\n%s\nchanges %q", seed, f.victim, got, w.end(), c, c.Changes())
 		}
 	}
 	t.Logf("%d members died; %d commands were refused then, %d went on to their end", deaths, refused, done)

@@ -106,8 +106,11 @@ func (d drama) play(t *testing.T, dies int) (calls int) {
 		if (err != nil) != killed {
 			t.Fatalf("%s, killed at call %d: error %v\n%s\nchanges %q", d.name, dies, err, c, c.Changes())
 		}
-		if m.quorumLost || writes && !c.Write(1) {
+		if m.quorumLost {
 			t.Fatalf("%s, killed at call %d: quorum was lost\n%s\nchanges %q", d.name, dies, c, c.Changes())
+		}
+		if writes && !c.Write(1) {
+			t.Fatalf("%s, killed at call %d: the cluster accepts no write\n%s\nchanges %q", d.name, dies, c, c.Changes())
 		}
 	}
 	if end := members(observe(t, c)); end != d.end {

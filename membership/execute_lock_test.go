@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -24,9 +25,12 @@ func TestTwoOperators(t *testing.T) {
 	op := newOperator(c, c)
 	_, err = op.Run(t.Context(), membership.Remove("m3"))
 	locked, is := errors.AsType[*membership.LockedError](err)
-	if !is || locked.Who != "ops@bastion pid 42" || !locked.Since.Equal(since) || len(c.Changes()) > 0 {
-		t.Errorf("error %v, changes %q", err, c.Changes())
+	if !is {
+		t.Fatalf("got the error %v, want a LockedError", err)
 	}
+	expect.Equal(t, "holder of the lock", locked.Who, "ops@bastion pid 42")
+	expect.Equal(t, "locked since", locked.Since, since)
+	expect.Equal(t, "changes", c.Changes(), nil)
 	if waited := c.Now().Sub(since); waited < membership.LockWait || waited > membership.LockWait+5*time.Second {
 		t.Errorf("it waited %s", waited)
 	}
@@ -124,12 +128,18 @@ func TestAnAlarmKeepsNoCureOut(t *testing.T) {
 		{"m1 leader nospace\nm2\nm3", membership.MoveLeader("m3"), ""},
 		{"m1 leader nospace\nm2\nm3", membership.Remove("m3"), "remove m3: cannot take the cluster lock while an etcd alarm is active"},
 	} {
-		c := membershiptest.New(t, s.cluster)
-		c.StartsAfter = time.Second
-		_, err := newOperator(c, c).Run(t.Context(), s.goal)
-		if text := fmt.Sprint(err); s.err == "" && err != nil || s.err != "" && (text != s.err || !errors.Is(err, fail.ErrUnsafe) || len(c.Changes()) > 0) {
-			t.Errorf("%s: error %v, changes %q", s.cluster, err, c.Changes())
-		}
+		t.Run(s.cluster, func(t *testing.T) {
+			c := membershiptest.New(t, s.cluster)
+			c.StartsAfter = time.Second
+			_, err := newOperator(c, c).Run(t.Context(), s.goal)
+			if s.err == "" {
+				expect.NoError(t, err)
+				return
+			}
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			expect.Equal(t, "error", fmt.Sprint(err), s.err)
+			expect.Equal(t, "changes", c.Changes(), nil)
+		})
 	}
 }
 
@@ -200,10 +210,9 @@ func TestALostLockIsTakenAnewBeforeAnythingIsDone(t *testing.T) {
 func TestNoLockForAnAlarmThatIsNotSeen(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	_, err := newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.Remove("m3"))
-	if !errors.Is(err,
-		fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first. To see it, run etcdha alarm list" || len(c.Changes()) > 0 {
-		t.Errorf("error %v, hint %q, changes %q", err, fail.Hint(err), c.Changes())
-	}
+	expect.ErrorIs(t, err, fail.ErrUnsafe)
+	expect.Equal(t, "hint", fail.Hint(err), "clear the alarm first. To see it, run etcdha alarm list")
+	expect.Equal(t, "changes", c.Changes(), nil)
 	_, err = newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.MoveLeader("m3"))
 	if err != nil {
 		t.Errorf("a step that needs no lock: %v", err)

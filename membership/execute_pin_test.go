@@ -3,12 +3,14 @@ package membership_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -92,8 +94,10 @@ func TestOnlyAnotherClusterAnswers(t *testing.T) {
 	_, err := newOperator(c, client).Run(t.Context(), membership.Add("m2", []string{url(2)}, true))
 	want := "observe cluster: no member of the expected cluster (id cdf818194e3a8c32) is responding; " + hostOfM1 +
 		" belongs to another cluster, with id beef"
-	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != want || fail.Hint(err) == "" {
-		t.Errorf("error %v, want %s", err, want)
+	expect.ErrorIs(t, err, fail.ErrUnsafe)
+	expect.Equal(t, "error", fmt.Sprint(err), want)
+	if fail.Hint(err) == "" {
+		t.Errorf("got no hint with the error %v, want one", err)
 	}
 }
 
@@ -102,9 +106,10 @@ func TestEndpointsOfTwoClustersAreNoChoice(t *testing.T) {
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader"), there: []string{hostOfM1}}
 	_, err := newOperator(c, client).Run(t.Context(), membership.Remove("m3"))
 	want := "the endpoints belong to two clusters: https://192.0.2.2:2379 is in cluster cdf818194e3a8c32, and others are in cluster beef"
-	if !errors.Is(err, fail.ErrUsage) || err.Error() != want || len(c.Changes())+len(client.other.Changes()) > 0 {
-		t.Errorf("error %v, want %s", err, want)
-	}
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	expect.Equal(t, "error", fmt.Sprint(err), want)
+	expect.Equal(t, "changes", c.Changes(), nil)
+	expect.Equal(t, "changes of the other cluster", client.other.Changes(), nil)
 }
 
 // If the first member of a cluster is started with its old flags on an empty disk, it has the
@@ -114,15 +119,21 @@ func TestTwoClustersOfOneID(t *testing.T) {
 	c.Partition("m1")
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "m1 leader"), there: []string{hostOfM1}}
 	for _, force := range []string{"", "a test"} {
-		op := newOperator(c, client)
-		op.ForceUnsafe = force
-		_, err := op.Run(t.Context(), membership.Remove("m3"))
-		want := "the endpoints belong to two clusters with the same id: " + hostOfM1 +
-			" is in one, and https://192.0.2.2:2379 is in the other. " +
-			"The member list of https://192.0.2.2:2379 differs: m2 is only in that list; m3 is only in that list"
-		if err == nil || err.Error() != want || !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) == "" || len(c.Changes())+len(client.other.Changes()) > 0 {
-			t.Errorf("error %v\nwant  %s", err, want)
-		}
+		t.Run("force="+force, func(t *testing.T) {
+			op := newOperator(c, client)
+			op.ForceUnsafe = force
+			_, err := op.Run(t.Context(), membership.Remove("m3"))
+			want := "the endpoints belong to two clusters with the same id: " + hostOfM1 +
+				" is in one, and https://192.0.2.2:2379 is in the other. " +
+				"The member list of https://192.0.2.2:2379 differs: m2 is only in that list; m3 is only in that list"
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			expect.Equal(t, "error", fmt.Sprint(err), want)
+			if fail.Hint(err) == "" {
+				t.Errorf("got no hint with the error %v, want one", err)
+			}
+			expect.Equal(t, "changes", c.Changes(), nil)
+			expect.Equal(t, "changes of the other cluster", client.other.Changes(), nil)
+		})
 	}
 	o, err := membership.Observe(t.Context(), client, membership.ObserveOptions{Endpoints: c.Endpoints(), Now: c.Now, Sleep: c.Sleep})
 	if err != nil || membership.Findings(o)[0].Code != "two-clusters" {
@@ -152,10 +163,12 @@ func TestAGoalIsNotReachedWithoutQuorum(t *testing.T) {
 		c := membershiptest.New(t, "m1\nm2 stopped\nm3 stopped")
 		_, err := newOperator(c, c).Run(t.Context(), goal)
 		refusal, is := errors.AsType[*quorum.Refusal](err)
-		isRefused := is && refusal.Reason == quorum.NoQuorum && errors.Is(err, fail.ErrUnsafe)
-		if !isRefused || err.Error() != "quorum is lost, so the remaining steps cannot be determined" ||
-			fail.Hint(err) != (installer.Commands{}).NoQuorum() {
-			t.Errorf("error %v, hint %q", err, fail.Hint(err))
+		if !is {
+			t.Fatalf("got the error %v, want a Refusal", err)
 		}
+		expect.Equal(t, "reason", refusal.Reason, quorum.NoQuorum)
+		expect.ErrorIs(t, err, fail.ErrUnsafe)
+		expect.Equal(t, "error", fmt.Sprint(err), "quorum is lost, so the remaining steps cannot be determined")
+		expect.Equal(t, "hint", fail.Hint(err), installer.Commands{}.NoQuorum())
 	}
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -40,8 +42,9 @@ func TestTheServerNeverSeesEnoughMembers(t *testing.T) {
 	c.BeforeChange = func(int, membership.Step) error { return membership.ErrUnhealthy }
 	began := c.Now()
 	_, err := newOperator(c, c).Run(t.Context(), membership.Remove("m3"))
-	if !errors.Is(err, membership.ErrUnhealthy) || c.Now().Sub(began) < 30*time.Second || c.Now().Sub(began) > 35*time.Second {
-		t.Errorf("after %s: %v", c.Now().Sub(began), err)
+	expect.ErrorIs(t, err, membership.ErrUnhealthy)
+	if took := c.Now().Sub(began); took < 30*time.Second || took > 35*time.Second {
+		t.Errorf("gave up after %s, want 30s to 35s", took)
 	}
 }
 
@@ -64,8 +67,9 @@ func TestAChangeWhoseAnswerIsLost(t *testing.T) {
 		if got := c.Changes(); !slices.Equal(got, s.want) || (err == nil) != (s.want != nil) {
 			t.Errorf("%s: changes %q, error %v", name, got, err)
 		}
-		if err != nil && (!errors.Is(err, errLost) || err.Error() != "add m4: the connection was lost") {
-			t.Errorf("%s: %v", name, err)
+		if err != nil {
+			expect.Equal(t, name+": the error is errLost", errors.Is(err, errLost), true)
+			expect.Equal(t, name+": error", err.Error(), "add m4: the connection was lost")
 		}
 	}
 }
@@ -85,8 +89,9 @@ func TestANewMemberThatNeverStartsIsTakenOutAgain(t *testing.T) {
 	op.Wait = time.Minute
 	_, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
 	want := "stopped waiting for m4 after 1m0s: its etcd has not been started yet; the new member has therefore been removed"
-	if err == nil || err.Error() != want || errors.Is(err, fail.ErrUnsafe) {
-		t.Errorf("error %v, want %s", err, want)
+	expect.Equal(t, "error", fmt.Sprint(err), want)
+	if errors.Is(err, fail.ErrUnsafe) {
+		t.Errorf("got the error %v, want one that is not ErrUnsafe", err)
 	}
 	if got, want := c.Changes(), []string{"add m4", "remove m4"}; !slices.Equal(got, want) {
 		t.Errorf("changes %q, want %q", got, want)
@@ -99,9 +104,9 @@ func TestANewMemberThatDoesNotCatchUpStays(t *testing.T) {
 	op := newOperator(c, c)
 	op.Wait = time.Minute
 	_, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
-	if want := "stopped waiting for m4 after 1m0s: it is about 5000 entries behind the leader"; err == nil || err.Error() != want ||
-		fail.Hint(err) == "" {
-		t.Errorf("error %v, want %s; hint %q", err, want, fail.Hint(err))
+	expect.Equal(t, "error", fmt.Sprint(err), "stopped waiting for m4 after 1m0s: it is about 5000 entries behind the leader")
+	if fail.Hint(err) == "" {
+		t.Errorf("got no hint with the error %v, want one", err)
 	}
 	clusterIs(t, c, "m1 voter leader, m2 voter, m3 voter, m4 learner lagging")
 }
@@ -130,12 +135,15 @@ func TestNothingIsDoneWithoutApprovalOrBackup(t *testing.T) {
 			e.Backup = func(context.Context) error { return no }
 		},
 	} {
-		c := membershiptest.New(t, threeVoters)
-		op := newOperator(c, c)
-		set(&op.Executor)
-		if _, err := op.Run(t.Context(), membership.Remove("m3")); !errors.Is(err, no) || err.Error() != name || len(c.Changes()) > 0 {
-			t.Errorf("%s: error %v, changes %q", name, err, c.Changes())
-		}
+		t.Run(name, func(t *testing.T) {
+			c := membershiptest.New(t, threeVoters)
+			op := newOperator(c, c)
+			set(&op.Executor)
+			_, err := op.Run(t.Context(), membership.Remove("m3"))
+			expect.ErrorIs(t, err, no)
+			expect.Equal(t, "error", fmt.Sprint(err), name)
+			expect.Equal(t, "changes", c.Changes(), nil)
+		})
 	}
 }
 
@@ -149,8 +157,11 @@ func TestTheBackupComesOnceAndWithoutALock(t *testing.T) {
 		lock, err := c.NewOperator().Lock(ctx, c.Endpoints(), "another")
 		return errors.Join(err, lock.Release(ctx))
 	}
-	if _, err := op.Run(t.Context(), membership.Remove("m1")); err != nil || backups != 1 || len(c.Changes()) != 2 {
-		t.Errorf("error %v, %d backups, changes %q", err, backups, c.Changes())
+	_, err := op.Run(t.Context(), membership.Remove("m1"))
+	expect.ErrorIs(t, err, nil)
+	expect.Equal(t, "backups", backups, 1)
+	if len(c.Changes()) != 2 {
+		t.Errorf("got the changes %q, want 2", c.Changes())
 	}
 }
 
@@ -258,21 +269,23 @@ func TestNoHealthyVoterGoesWhileAnotherIsDown(t *testing.T) {
 		"a voter is to become a learner": {five, reach(t, "m1 1, m2 2, m3 3, m4 4 learner"), "m3", []string{"remove m4"},
 			"first: start m3, or replace it: etcdha member replace m3 m3 --ssh"},
 	} {
-		c := membershiptest.New(t, s.cluster)
-		c.StartsAfter = time.Second
-		c.AfterChange = func(number int, _ membership.Step) error {
-			if number == len(s.changes) {
-				c.Stop(s.dies)
+		t.Run(name, func(t *testing.T) {
+			c := membershiptest.New(t, s.cluster)
+			c.StartsAfter = time.Second
+			c.AfterChange = func(number int, _ membership.Step) error {
+				if number == len(s.changes) {
+					c.Stop(s.dies)
+				}
+				return nil
 			}
-			return nil
-		}
-		_, err := newOperator(c, c).Run(t.Context(), s.goal)
-		if !errors.Is(err, fail.ErrUnsafe) || !strings.HasSuffix(err.Error(), ": the voter "+s.dies+" does not answer") || fail.Hint(err) != s.hint {
-			t.Errorf("%s: error %v, hint %q; want %q", name, err, fail.Hint(err), s.hint)
-		}
-		if got := c.Changes(); !slices.Equal(got, s.changes) {
-			t.Errorf("%s: changes %q, want %q", name, got, s.changes)
-		}
+			_, err := newOperator(c, c).Run(t.Context(), s.goal)
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			if want := ": the voter " + s.dies + " does not answer"; !strings.HasSuffix(fmt.Sprint(err), want) {
+				t.Errorf("got the error %v, want the suffix %q", err, want)
+			}
+			expect.Equal(t, "hint", fail.Hint(err), s.hint)
+			expect.Equal(t, "changes", c.Changes(), s.changes)
+		})
 	}
 }
 
@@ -280,22 +293,27 @@ func TestNoHealthyVoterGoesWhileAnotherIsDown(t *testing.T) {
 // five seconds.
 func TestRefusalIsCheckedAgain(t *testing.T) {
 	for name, back := range map[string]time.Duration{"soon": 2 * time.Second, "late": time.Minute} {
-		c := membershiptest.New(t, "m1 leader\nm2")
-		c.StartsAfter = time.Second
-		op := newOperator(c, c)
-		c.AfterChange = func(number int, _ membership.Step) error {
-			if number == 2 { // after m3 was promoted
-				c.Pause("m3")
-				c.After(back, func() { c.Resume("m3") })
+		t.Run(name, func(t *testing.T) {
+			c := membershiptest.New(t, "m1 leader\nm2")
+			c.StartsAfter = time.Second
+			op := newOperator(c, c)
+			c.AfterChange = func(number int, _ membership.Step) error {
+				if number == 2 { // after m3 was promoted
+					c.Pause("m3")
+					c.After(back, func() { c.Resume("m3") })
+				}
+				return nil
 			}
-			return nil
-		}
-		_, err := op.Run(t.Context(), reach(t, "m1 1, m2 2, m3 3, m4 4"))
-		if name == "soon" && err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		if name == "late" && (!errors.Is(err, fail.ErrUnsafe) || err.Error() != "add a learner: the voter m3 does not answer" || fail.Hint(err) == "") {
-			t.Errorf("%s: %v", name, err)
-		}
+			_, err := op.Run(t.Context(), reach(t, "m1 1, m2 2, m3 3, m4 4"))
+			if name == "soon" {
+				expect.NoError(t, err)
+				return
+			}
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			expect.Equal(t, "error", fmt.Sprint(err), "add a learner: the voter m3 does not answer")
+			if fail.Hint(err) == "" {
+				t.Errorf("got no hint with the error %v, want one", err)
+			}
+		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -83,8 +84,13 @@ func TestLateStarterStays(t *testing.T) {
 			return nil
 		}
 		_, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
-		if text := fmt.Sprint(err); slices.Contains(c.Changes(), "remove m4") || s.err == "" && err != nil || s.err != "" && text != s.err {
-			t.Errorf("%s: error %v, want %s; changes %q", name, err, s.err, c.Changes())
+		if s.err == "" {
+			expect.Equal(t, name+": error", err, nil)
+		} else {
+			expect.Equal(t, name+": error", fmt.Sprint(err), s.err)
+		}
+		if slices.Contains(c.Changes(), "remove m4") {
+			t.Errorf("%s: got the changes %q, want m4 to stay", name, c.Changes())
 		}
 	}
 }
@@ -99,10 +105,11 @@ func TestAReplacementThatIsBehindIsNotReplaced(t *testing.T) {
 	}
 	c.Lag("m3", 5000)
 	_, err := newOperator(c, c).Run(t.Context(), membership.Replace("m3", "m3", nil))
-	timedOut := err != nil && strings.HasPrefix(err.Error(), "stopped waiting for m3 after 10m0s: ")
-	if !timedOut || fail.Hint(err) != "to rebuild the member from scratch, stop its etcd and repeat the command" || len(c.Changes()) > 0 {
-		t.Errorf("error %v, hint %q, changes %q", err, fail.Hint(err), c.Changes())
+	if want := "stopped waiting for m3 after 10m0s: "; !strings.HasPrefix(fmt.Sprint(err), want) {
+		t.Errorf("got the error %v, want the prefix %q", err, want)
 	}
+	expect.Equal(t, "hint", fail.Hint(err), "to rebuild the member from scratch, stop its etcd and repeat the command")
+	expect.Equal(t, "changes", c.Changes(), nil)
 }
 
 // Force applies to reasons that last. The command waits for a voter that is slow for a moment.
@@ -137,8 +144,9 @@ func TestAnAlarmStopsTheStepThatNeedsALock(t *testing.T) {
 		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first. To see it, run etcdha alarm list" {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
-		if !slices.Equal(c.Changes(), want) || disarmed && err != nil {
-			t.Errorf("changes %q, want %q; error %v", c.Changes(), want, err)
+		expect.Equal(t, "changes", c.Changes(), want)
+		if disarmed {
+			expect.ErrorIs(t, err, nil)
 		}
 	}
 }

@@ -2,12 +2,14 @@ package membership_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -180,11 +182,12 @@ func TestTheHealthiestVoterLeads(t *testing.T) {
 func TestAnUnknownID(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	_, err := newOperator(c, c).Run(t.Context(), membership.Remove("deadbeef00000009"))
-	isNotFound := errors.Is(err, membership.ErrNotFound) && !errors.Is(err, fail.ErrUsage)
-	if !isNotFound || err.Error() != "remove deadbeef00000009: no such member" ||
-		fail.Hint(err) != "it may have been removed already; the members are m1, m2, m3" {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
+	expect.ErrorIs(t, err, membership.ErrNotFound)
+	if errors.Is(err, fail.ErrUsage) {
+		t.Errorf("got the error %v, want one that is not ErrUsage", err)
 	}
+	expect.Equal(t, "error", fmt.Sprint(err), "remove deadbeef00000009: no such member")
+	expect.Equal(t, "hint", fail.Hint(err), "it may have been removed already; the members are m1, m2, m3")
 	const absent = "no member has the id deadbeef00000009 (already removed?); the members are m1, m2, m3"
 	for _, s := range []struct {
 		goal membership.Goal
@@ -240,8 +243,9 @@ func TestChanceDoesNotChangeThePlan(t *testing.T) {
 			t.Fatal(err)
 		}
 		steps, err := membership.Remove("m1").Steps(o)
-		if err != nil || len(steps) != 2 || steps[0].Name != "m2" {
-			t.Errorf("steps %v, error %v; want m2 to lead first", steps, err)
+		expect.NoError(t, err)
+		if len(steps) != 2 || steps[0].Name != "m2" {
+			t.Errorf("got the steps %v, want two, of which the first makes m2 the leader", steps)
 		}
 	}
 }

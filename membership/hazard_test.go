@@ -2,10 +2,12 @@ package membership_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -47,9 +49,19 @@ func TestVersionsThatMakeAStepUnsafe(t *testing.T) {
 				}
 				unsafe = append(unsafe, string(kind))
 				hazard, ok := errors.AsType[*membership.Hazard](err)
-				if !ok || hazard.Remedy == "" || o.Member(hazard.Member) == nil || !strings.HasPrefix(err.Error(), string(kind)+" ") || !strings.Contains(err.Error(), " runs etcd 3.") {
-					t.Errorf("%v: %+v", err, hazard)
+				if !ok {
+					t.Fatalf("%s: got the error %v, want a Hazard", kind, err)
 				}
+				if hazard.Remedy == "" {
+					t.Errorf("got no remedy with the error %v, want one", err)
+				}
+				if o.Member(hazard.Member) == nil {
+					t.Errorf("got the member %v with the error %v, want a member of the cluster", hazard.Member, err)
+				}
+				if want := string(kind) + " "; !strings.HasPrefix(fmt.Sprint(err), want) {
+					t.Errorf("got the error %v, want the prefix %q", err, want)
+				}
+				expect.Contains(t, err, " runs etcd 3.")
 			}
 			if got := strings.Join(unsafe, " "); got != c.unsafe {
 				t.Errorf("unsafe are %q, want %q", got, c.unsafe)

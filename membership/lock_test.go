@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -37,12 +38,18 @@ func TestRealLock(t *testing.T) {
 		t.Errorf("for longer than its lease: %v, want %v", err, membership.ErrLockLost)
 	}
 	locked := refused(t, of(second, "admin@cp2", endpoints...))
-	if locked.Who != "admin@cp1, process 42" || locked.Since.Before(begin) || locked.Since.After(time.Now()) {
-		t.Errorf("the second is told %v", locked)
+	expect.Equal(t, "holder of the lock", locked.Who, "admin@cp1, process 42")
+	if now := time.Now(); locked.Since.Before(begin) || locked.Since.After(now) {
+		t.Errorf("got a lock since %s, want a time between %s and %s", locked.Since, begin, now)
 	}
 	value, err := dial(t, c.Config(), endpoints[0]).Get(t.Context(), membership.LockKey)
-	if err != nil || len(value.Kvs) != 1 || !strings.HasPrefix(string(value.Kvs[0].Value), `{"who":"admin@cp1, process 42","since":"`) {
-		t.Errorf("the key holds %v, %v", value, err)
+	expect.NoError(t, err)
+	if len(value.Kvs) != 1 {
+		t.Fatalf("got the keys %+v, want 1", value.Kvs)
+	}
+	stored := string(value.Kvs[0].Value)
+	if want := `{"who":"admin@cp1, process 42","since":"`; !strings.HasPrefix(stored, want) {
+		t.Errorf("got %q, want the prefix %q", stored, want)
 	}
 
 	// The lock was taken through one member. When that fails, the lock stays.
@@ -111,9 +118,7 @@ func TestRealLockWithoutQuorum(t *testing.T) {
 	c.KillMember(c.Members[1])
 	began := time.Now()
 	_, err := client.Lock(t.Context(), c.Config().Endpoints, "one")
-	if err == nil || !strings.Contains(err.Error(), c.Members[0].ClientURL+": ") || !strings.Contains(err.Error(), "connection refused") {
-		t.Errorf("%v; want the error of each endpoint", err)
-	}
+	expect.Contains(t, err, c.Members[0].ClientURL+": ", "connection refused")
 	if took := time.Since(began); took > 30*time.Second {
 		t.Errorf("that took %s", took)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -52,8 +53,13 @@ func TestMembersThatDoNotCount(t *testing.T) {
 				t.Fatal(err)
 			}
 			state := o.State()
-			if m3, _ := state.Member(c.ID("m3")); m3.Able() || m3.Answers != d.follows || state.Count().Able != 2 || state.Leader != c.ID("m1") {
-				t.Errorf("seen: %s; %s", seen(o), state.Count())
+			m3, _ := state.Member(c.ID("m3"))
+			expect.Equal(t, "m3 is able", m3.Able(), false)
+			expect.Equal(t, "m3 answers", m3.Answers, d.follows)
+			expect.Equal(t, "able voters", state.Count().Able, 2)
+			expect.Equal(t, "leader", state.Leader, c.ID("m1"))
+			if t.Failed() {
+				t.Log(seen(o))
 			}
 		})
 	}

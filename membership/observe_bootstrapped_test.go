@@ -2,10 +2,12 @@ package membership_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -46,9 +48,10 @@ func TestAMemberFoundsItsOwnCluster(t *testing.T) {
 					t.Fatal(err)
 				}
 				found := membership.Findings(o)
-				if found[0].Text != story.first || found[0].Remedy != story.remedy || found[0].Member != "m1" {
-					t.Errorf("from %s:\n%s", endpoints, inWords(found))
-				}
+				what := fmt.Sprintf("first finding from %s", endpoints)
+				expect.Equal(t, what+": text", found[0].Text, story.first)
+				expect.Equal(t, what+": remedy", found[0].Remedy, story.remedy)
+				expect.Equal(t, what+": member", found[0].Member, "m1")
 				for _, f := range found[1:] {
 					if f.Code != "quorum-lost" {
 						t.Errorf("from %s, there is also: %s", endpoints, inLine(f))
@@ -56,9 +59,11 @@ func TestAMemberFoundsItsOwnCluster(t *testing.T) {
 				}
 			}
 			_, err := newOperator(c, client).Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
-			if !errors.Is(err, fail.ErrUnsafe) && !errors.Is(err, fail.ErrUsage) || len(c.Changes())+len(client.other.Changes()) > 0 {
-				t.Errorf("a member is added: %v, %v, %v", err, c.Changes(), client.other.Changes())
+			if !errors.Is(err, fail.ErrUnsafe) && !errors.Is(err, fail.ErrUsage) {
+				t.Errorf("got the error %v, want ErrUnsafe or ErrUsage", err)
 			}
+			expect.Equal(t, "changes", c.Changes(), nil)
+			expect.Equal(t, "changes of the other cluster", client.other.Changes(), nil)
 		})
 	}
 }

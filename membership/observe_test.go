@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -146,8 +147,9 @@ func TestListWithoutQuorum(t *testing.T) {
 func TestNobodyAnswers(t *testing.T) {
 	c := membershiptest.New(t, "m1 stopped\nm2 paused")
 	_, err := membership.Observe(t.Context(), c, lookAt(c))
-	if err == nil || !strings.HasPrefix(err.Error(), "observe cluster: https://192.0.2.1:2379: connection refused") || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v; want the error of each endpoint", err)
+	expect.ErrorIs(t, err, context.DeadlineExceeded)
+	if want := "observe cluster: https://192.0.2.1:2379: connection refused"; !strings.HasPrefix(fmt.Sprint(err), want) {
+		t.Errorf("got the error %v, want the prefix %q", err, want)
 	}
 	if _, err := membership.Observe(t.Context(), c, membership.ObserveOptions{Now: c.Now}); err == nil || err.Error() != "observe cluster: no endpoints" {
 		t.Errorf("without endpoints: %v", err)

@@ -2,6 +2,7 @@ package membership_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -79,9 +81,10 @@ etcd \
 	if err != nil || got != want {
 		t.Errorf("error %v, got\n%swant\n%s", err, got, want)
 	}
-	if _, err := added(t, "m4").Render("helm"); !errors.Is(err, fail.ErrUsage) || err.Error() != `cannot render "helm"` || fail.Hint(err) != "use flags, static-pod or systemd" {
-		t.Errorf("error %v, hint %s", err, fail.Hint(err))
-	}
+	_, err = added(t, "m4").Render("helm")
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	expect.Equal(t, "error", fmt.Sprint(err), `cannot render "helm"`)
+	expect.Equal(t, "hint", fail.Hint(err), "use flags, static-pod or systemd")
 }
 
 // A member with a lower quota than the others stops the writes of the whole cluster, even while it is a learner.
@@ -148,9 +151,10 @@ func TestRenderARunningMember(t *testing.T) {
 	if !slices.Equal(etcd.Command[1:len(flags)+1], flags) || strings.Contains(text, "member.before") {
 		t.Errorf("the member is not as it was:\n%s", text)
 	}
-	if get := etcd.LivenessProbe.HTTPGet; get.Host != "0.0.0.0" || get.Port != 9979 || get.Scheme != "HTTP" {
-		t.Errorf("liveness probe %+v", get)
-	}
+	get := etcd.LivenessProbe.HTTPGet
+	expect.Equal(t, "scheme of the liveness probe", get.Scheme, "HTTP")
+	expect.Equal(t, "host of the liveness probe", get.Host, "0.0.0.0")
+	expect.Equal(t, "port of the liveness probe", get.Port, 9979)
 	var paths []string
 	for _, v := range p.Spec.Volumes {
 		paths = append(paths, v.HostPath.Path)
@@ -253,8 +257,11 @@ func TestRenderStaticPod(t *testing.T) {
 		if err := yaml.UnmarshalStrict([]byte(text), &p); err != nil {
 			t.Fatalf("%v\n%s", err, text)
 		}
-		if len(p.Spec.Containers) != 1 || p.Kind != "Pod" || p.Metadata.Namespace != "kube-system" || !p.Spec.HostNetwork {
-			t.Fatalf("not a pod of etcd: %s", text)
+		if p.Kind != "Pod" || len(p.Spec.Containers) != 1 {
+			t.Fatalf("want a Pod with one container, got\n%s", text)
+		}
+		if p.Metadata.Namespace != "kube-system" || !p.Spec.HostNetwork {
+			t.Fatalf("want a Pod in kube-system with hostNetwork, got\n%s", text)
 		}
 		etcd := p.Spec.Containers[0]
 		for _, w := range append(want, "--name="+strings.ReplaceAll(odd, "$(", "$$("), "--initial-cluster-state=existing", "--listen-metrics-urls=http://127.0.0.1:2381") {
@@ -262,9 +269,11 @@ func TestRenderStaticPod(t *testing.T) {
 				t.Errorf("no %s in\n%s", w, text)
 			}
 		}
-		if get := etcd.ReadinessProbe.HTTPGet; get.Host != "127.0.0.1" || get.Port != 2381 || get.Path != "/readyz" || get.Scheme != "HTTP" {
-			t.Errorf("readiness probe %+v", get)
-		}
+		get := etcd.ReadinessProbe.HTTPGet
+		expect.Equal(t, "scheme of the readiness probe", get.Scheme, "HTTP")
+		expect.Equal(t, "host of the readiness probe", get.Host, "127.0.0.1")
+		expect.Equal(t, "port of the readiness probe", get.Port, 2381)
+		expect.Equal(t, "path of the readiness probe", get.Path, "/readyz")
 		if url := p.Metadata.Annotations["kubeadm.kubernetes.io/etcd.advertise-client-urls"]; url != "https://192.0.2.4:2379" {
 			t.Errorf("kubeadm would read %q", url)
 		}

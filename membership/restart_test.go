@@ -3,11 +3,13 @@ package membership_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -75,9 +77,9 @@ func TestARestartThatFailsIsTakenBack(t *testing.T) {
 	err := r.restart(t.Context())
 	const want = "m2 is not healthy after 1m0s: its etcd has not restarted yet\nthe change was rolled back, and the member is " +
 		"healthy again"
-	if !errors.Is(err, membership.ErrTakenBack) || err.Error() != want || r.process != 200 {
-		t.Errorf("%v, process %d", err, r.process)
-	}
+	expect.ErrorIs(t, err, membership.ErrTakenBack)
+	expect.Equal(t, "error", fmt.Sprint(err), want)
+	expect.Equal(t, "process", r.process, 200)
 	lock, err := r.NewOperator().Lock(t.Context(), r.Endpoints(), "another operator")
 	if err != nil {
 		t.Errorf("the lock is left: %v", err)
@@ -106,10 +108,18 @@ func TestRefusedRestarts(t *testing.T) {
 		{"m1 stopped\nm2\nm3 stopped", "no leader is responding, so it is not safe to take a member out of service"},
 		{"m1 leader nospace\nm2\nm3", "cannot take the cluster lock while an etcd alarm is active"},
 	} {
-		r := &restarted{Cluster: membershiptest.New(t, c.cluster), name: "m2", told: []string{""}}
-		if err := r.restart(t.Context()); !errors.Is(err, fail.ErrUnsafe) || err.Error() != c.refused || fail.Hint(err) == "" || len(r.told) > 1 && r.told[1] == "changed" {
-			t.Errorf("%q: %v (hint: %s), told %q", c.cluster, err, fail.Hint(err), r.told)
-		}
+		t.Run(c.cluster, func(t *testing.T) {
+			r := &restarted{Cluster: membershiptest.New(t, c.cluster), name: "m2", told: []string{""}}
+			err := r.restart(t.Context())
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			expect.Equal(t, "error", fmt.Sprint(err), c.refused)
+			if fail.Hint(err) == "" {
+				t.Errorf("got no hint with the error %v, want one", err)
+			}
+			if len(r.told) > 1 && r.told[1] == "changed" {
+				t.Errorf("got the events %q, want no change", r.told)
+			}
+		})
 	}
 }
 

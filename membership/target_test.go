@@ -2,6 +2,7 @@ package membership_test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -62,11 +63,16 @@ func TestTargetsThatNoClusterCanBe(t *testing.T) {
 		{"member: [", "read target: "},
 		{"members:\n" + m1 + "---\nmembers:\n" + m1, "read target: a second YAML document begins in line 3, but all members must be in one list"},
 	} {
-		text, want := c.text, c.want
-		_, err := membership.ParseTarget([]byte(text))
-		if !errors.Is(err, fail.ErrUsage) || err.Error() != want && (want != "read target: " || !strings.HasPrefix(err.Error(), want)) {
-			t.Errorf("%s\nerror %v\nwant  %s", text, err, want)
-		}
+		t.Run(c.want, func(t *testing.T) {
+			t.Logf("target:\n%s", c.text)
+			_, err := membership.ParseTarget([]byte(c.text))
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			if c.want != "read target: " {
+				expect.Equal(t, "error", fmt.Sprint(err), c.want)
+			} else if !strings.HasPrefix(fmt.Sprint(err), c.want) { // the rest is the message of the YAML parser
+				t.Errorf("got the error %v, want the prefix %q", err, c.want)
+			}
+		})
 	}
 	for _, url := range []string{
 		"h1:2380", "https://h1", "https://:2380", "ftp://h1:2380", "https://h1:2380/", "https://h1:2380?a", "https://u@h1:2380",

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -139,8 +140,9 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 		t.Errorf("all have confirmed: %v", err)
 	}
 	_ = r.Withdraw(t.Context(), apiserver.Withdrawal{ID: 2, Who: "bob"})
-	if err := a.Readmit(t.Context(), []quorum.ID{2, 3}); err != nil || len(r.marks) != 1 || r.marks[0].Who != "bob" {
-		t.Errorf("only its own mark goes: %+v, %v", r.marks, err)
+	expect.ErrorIs(t, a.Readmit(t.Context(), []quorum.ID{2, 3}), nil)
+	if len(r.marks) != 1 || r.marks[0].Who != "bob" {
+		t.Errorf("got the marks %+v, want only that of bob", r.marks)
 	}
 }
 

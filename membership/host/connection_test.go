@@ -7,11 +7,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -49,8 +49,10 @@ func TestEtcdOfHost(t *testing.T) {
 		{"a laptop", nil, nil, "", nil, ""},
 	} {
 		got, source := FindEtcd(c.apiserver, &etcdflags.Setup{Flags: c.flags}, c.pki)
-		if !slices.Equal(got.Endpoints, c.want) || got.Cert != c.cert || (source == "") != (c.want == nil) {
-			t.Errorf("%s: %+v from %q, expected %q with %q", c.name, got, source, c.want, c.cert)
+		expect.Equal(t, c.name+": endpoints", got.Endpoints, c.want)
+		expect.Equal(t, c.name+": certificate", got.Cert, c.cert)
+		if (source == "") != (c.want == nil) {
+			t.Errorf("%s: got the source %q, want one exactly if there are endpoints", c.name, source)
 		}
 	}
 }

@@ -3,11 +3,11 @@ package host_test
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -51,10 +51,14 @@ func TestGuarded(t *testing.T) {
 			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380 --initial-cluster-state new\n",
 			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380 --initial-cluster-state existing\n"},
 	} {
-		path, text, err := host.Guarded(boot(t, c.file, c.before), member)
-		if want := "/" + c.file; err != nil || text != c.after || path != want && c.after != "" {
-			t.Errorf("%s: %v\n%s\n%s\nwant\n%s", c.name, err, path, text, c.after)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			path, text, err := host.Guarded(boot(t, c.file, c.before), member)
+			expect.NoError(t, err)
+			expect.Equal(t, "text", text, c.after)
+			if c.after != "" {
+				expect.Equal(t, "path", path, "/"+c.file)
+			}
+		})
 	}
 }
 
@@ -64,9 +68,11 @@ func TestSetupsThatCannotBeGuarded(t *testing.T) {
 		{"a file in a container", manifest, "spec:\n  containers:\n  - command: [etcd, --name=m1, --config-file=/etcd.yml]\n    image: " +
 			"etcd\n", "a configuration file, which etcdha has not read"},
 	} {
-		path, _, err := host.Guarded(boot(t, c.file, c.text), &membership.Member{Listed: membership.Listed{Name: "m1"}})
-		if err == nil || path != "" || !strings.Contains(err.Error(), c.reason) || !strings.Contains(fail.Hint(err), "--initial-cluster-state=existing") {
-			t.Errorf("%s: %q, %v (hint: %s)", c.name, path, err, fail.Hint(err))
-		}
+		t.Run(c.name, func(t *testing.T) {
+			path, _, err := host.Guarded(boot(t, c.file, c.text), &membership.Member{Listed: membership.Listed{Name: "m1"}})
+			expect.Equal(t, "path", path, "")
+			expect.Contains(t, err, c.reason)
+			expect.Contains(t, fail.Hint(err), "--initial-cluster-state=existing")
+		})
 	}
 }

@@ -2,11 +2,13 @@ package host_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/membershiptest"
@@ -66,8 +68,12 @@ func TestDecide(t *testing.T) {
 		case damaged, empty:
 			s.Owner = datadir.Owner{}
 		}
-		if d := host.Decide(s); d.Action != c.want || !strings.Contains(d.Why, c.why) || (d.Member != 0) != (d.Action == host.Remove) {
-			t.Errorf("%q, and %s: %+v\nwant %s: %s", c.cluster, c.disk, d, c.want, c.why)
+		d := host.Decide(s)
+		what := fmt.Sprintf("%q, and %s", c.cluster, c.disk)
+		expect.Equal(t, what+": action", d.Action, c.want)
+		expect.Equal(t, what+": names a member", d.Member != 0, d.Action == host.Remove)
+		if !strings.Contains(d.Why, c.why) {
+			t.Errorf("%s: got the reason %q, want %q in it", what, d.Why, c.why)
 		}
 	}
 }
@@ -107,8 +113,12 @@ func TestDecideWithTheDB(t *testing.T) {
 		}
 		s.Members = []quorum.ID{quorum.ID(s.Owner.Member), 1, 2}[:c.knows]
 		serves := c.want == host.Start && c.owner == "m3"
-		if d := host.Decide(s); d.Action != c.want || !strings.Contains(d.Why, c.why) || d.Serves != serves {
-			t.Errorf("%q, and data of %s at revision %d with %d members: %+v\nwant %s: %s", c.cluster, c.owner, c.revision, c.knows, d, c.want, c.why)
+		d := host.Decide(s)
+		what := fmt.Sprintf("%q, and data of %s at revision %d with %d members", c.cluster, c.owner, c.revision, c.knows)
+		expect.Equal(t, what+": action", d.Action, c.want)
+		expect.Equal(t, what+": serves", d.Serves, serves)
+		if !strings.Contains(d.Why, c.why) {
+			t.Errorf("%s: got the reason %q, want %q in it", what, d.Why, c.why)
 		}
 	}
 }
@@ -167,9 +177,10 @@ func TestKilledWhileJoining(t *testing.T) {
 				t.Fatalf("%q, killed at %d: %v\n%s\n%q", described, kill, err, c, c.Changes())
 			}
 			o := observe(t, c)
-			if got := o.State().Count(); got.Voters != 3 || got.Able != 3 || len(o.Listed()) != 3 {
-				t.Errorf("%q, killed at %d: %s\n%q", described, kill, c, c.Changes())
-			}
+			what := fmt.Sprintf("%q, killed at %d: %s\n%q\n", described, kill, c, c.Changes())
+			expect.Equal(t, what+"voters", o.State().Count().Voters, 3)
+			expect.Equal(t, what+"able voters", o.State().Count().Able, 3)
+			expect.Equal(t, what+"listed members", len(o.Listed()), 3)
 			if added := strings.Count(strings.Join(c.Changes(), "\n"), "add"); added > 1 {
 				t.Errorf("%q, killed at %d: the member was added %d times: %q", described, kill, added, c.Changes())
 			}

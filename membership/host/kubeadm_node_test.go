@@ -79,9 +79,10 @@ func TestEtcdInTheConfigurationOfANode(t *testing.T) {
 	} {
 		c := host.KubeadmCluster{Configuration: before}
 		got, err := c.For(host.KubeadmNode{Name: "cp4", Address: newAddress, PeerURLs: []string{"https://192.0.2.4:2380"}})
-		if own, cluster, _ := strings.Cut(got, "---\n"); err != nil || cluster != want || strings.Contains(own, "taints") {
-			t.Errorf("%v\n%s\nwant\n%s", err, got, want)
-		}
+		expect.ErrorIs(t, err, nil)
+		own, cluster, _ := strings.Cut(got, "---\n")
+		expect.Equal(t, "configuration of the cluster", cluster, want)
+		expect.Omits(t, own, "taints")
 	}
 	c := host.KubeadmCluster{Configuration: clusterHead}
 	if got, err := c.For(host.KubeadmNode{Name: "cp4", Address: newAddress, PeerURLs: []string{"http://192.0.2.4:2380"}}); err == nil {

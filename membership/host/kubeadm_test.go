@@ -8,6 +8,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -56,9 +57,10 @@ func TestKubeadmsOwnConfigMaps(t *testing.T) {
 		after, err := host.GuardedByKubeadm(before)
 		_, added, found := strings.Cut(after, "    extraArgs:\n")
 		added, _, _ = strings.Cut(added, "imageRepository")
-		if err != nil || !found || strings.Replace(after, "    extraArgs:\n"+added, "", 1) != before {
-			t.Errorf("%s: %v\n%s", name, err, after)
+		if err != nil || !found {
+			t.Errorf("%s: got the error %v, want extraArgs in\n%s", name, err, after)
 		}
+		expect.Equal(t, name+" without the added arguments", strings.Replace(after, "    extraArgs:\n"+added, "", 1), before)
 	}
 }
 

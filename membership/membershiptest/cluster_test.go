@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -69,8 +70,11 @@ func TestQuorumIsReallyLost(t *testing.T) {
 			if err := at(t, cluster, "m1", c.change(cluster)); err != nil {
 				t.Fatalf("the server refuses it: %v", err)
 			}
-			if cluster.HasQuorum() || cluster.Write(1) || cluster.Leader() != "" {
-				t.Errorf("there is still quorum: %s", cluster)
+			expect.Equal(t, "has quorum", cluster.HasQuorum(), false)
+			expect.Equal(t, "accepts a write", cluster.Write(1), false)
+			expect.Equal(t, "leader", cluster.Leader(), "")
+			if t.Failed() {
+				t.Log(cluster)
 			}
 		})
 	}
@@ -99,8 +103,12 @@ func TestTheServerRefuses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)
 			before := cluster.String()
-			if err := at(t, cluster, c.asked, step(cluster, c.kind, c.member)); err == nil || !errors.Is(err, c.want) && c.want != nil {
-				t.Errorf("%v, want %v", err, c.want)
+			err := at(t, cluster, c.asked, step(cluster, c.kind, c.member))
+			if err == nil {
+				t.Error("got no error, want a refusal")
+			}
+			if c.want != nil {
+				expect.ErrorIs(t, err, c.want)
 			}
 			members(t, cluster, before)
 		})

@@ -56,8 +56,12 @@ func TestRemediesAreTheShortest(t *testing.T) {
 				continue
 			}
 			heals, err := follow(s, append(remedy, step))
-			if err != nil || len(remedy) != best.length || heals != best.heals {
-				t.Fatalf("%v: remedy %v, %v; the best has %d steps with %d heals\n%s", step, remedy, err, best.length, best.heals, describe(s))
+			if err != nil {
+				t.Fatalf("%v: remedy %v: %v\n%s", step, remedy, err, describe(s))
+			}
+			if len(remedy) != best.length || heals != best.heals {
+				t.Fatalf("%v: got the remedy %v with %d heals, want %d steps with %d heals\n%s",
+					step, remedy, heals, best.length, best.heals, describe(s))
 			}
 			lengths[len(remedy)]++
 		}
@@ -182,8 +186,12 @@ func TestAfterIsAsPlayed(t *testing.T) {
 				before := describe(s)
 				for _, step := range append(stepsOf(s), nonsense...) {
 					steps++
-					if is, want := s.After(step), played(s, step); is.Leader != want.Leader || !reflect.DeepEqual(is.Members, want.Members) && len(want.Members) > 0 {
-						t.Fatalf("after %v\n%s\nand played\n%s\nfrom\n%s", step, describe(is), describe(want), describe(s))
+					got, want := s.After(step), played(s, step)
+					if got.Leader != want.Leader {
+						t.Fatalf("after %v: got the leader %v, want %v, from\n%s", step, got.Leader, want.Leader, describe(s))
+					}
+					if len(want.Members) > 0 && !reflect.DeepEqual(got.Members, want.Members) {
+						t.Fatalf("after %v: got\n%s\nwant\n%s\nfrom\n%s", step, describe(got), describe(want), describe(s))
 					}
 				}
 				if describe(s) != before {

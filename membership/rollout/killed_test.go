@@ -267,8 +267,11 @@ func TestKilledRestartIsKnownOnAllItsHosts(t *testing.T) {
 			if open != nil {
 				for _, name := range []string{"m1", "m2", "m3"} {
 					n := s.host(name).notice
-					if n == nil || n.Stops != open.name || !n.Since.Equal(open.notice.Since) {
-						t.Fatalf("while %s restarts, %s has the notice %+v", open.name, name, n)
+					if n == nil || n.Stops != open.name {
+						t.Fatalf("%s has the notice %+v, want one that stops %s", name, n, open.name)
+					}
+					if !n.Since.Equal(open.notice.Since) {
+						t.Fatalf("while %s restarts, %s has a notice since %s, want %s", open.name, name, n.Since, open.notice.Since)
 					}
 				}
 			}
