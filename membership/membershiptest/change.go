@@ -11,30 +11,30 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// settled is how long a member has to be connected until the server counts it as active.
-const settled = 5 * time.Second
+// minConnected is how long a member has to be connected until the server counts it as active.
+const minConnected = 5 * time.Second
 
 // Change implements [membership.Changer]. It makes the same checks as etcd's server, and no others.
 func (o *Operator) Change(ctx context.Context, endpoint string, step membership.Step) error {
 	c := o.cluster
-	_, leave, err := o.enter(ctx, endpoint)
+	_, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return err
 	}
 	c.changes++
 	number := c.changes
-	leave()
+	unlock()
 	if c.BeforeChange != nil {
 		if err := c.BeforeChange(number, step); err != nil {
 			return err
 		}
 	}
-	n, leave, err := o.enter(ctx, endpoint) // BeforeChange may have changed the cluster
+	n, unlock, err := o.enter(ctx, endpoint) // BeforeChange may have changed the cluster
 	if err != nil {
 		return err
 	}
 	err = c.change(n, endpoint, step)
-	leave()
+	unlock()
 	if err == nil && c.AfterChange != nil {
 		err = c.AfterChange(number, step)
 	}
@@ -52,10 +52,10 @@ func (c *Cluster) change(n *node, endpoint string, step membership.Step) error {
 	if err := c.mayChange(n, target, step); err != nil {
 		return fmt.Errorf("%s: %w", endpoint, err)
 	}
-	if !c.led(n) {
+	if !c.reachesLeader(n) {
 		return noAnswer(endpoint)
 	}
-	if step.Kind == quorum.MoveLeader && (!target.acks() || !c.led(target)) {
+	if step.Kind == quorum.MoveLeader && (!target.acks() || !c.reachesLeader(target)) {
 		return noAnswer(endpoint)
 	}
 	c.apply(target, step)
@@ -172,7 +172,7 @@ func (c *Cluster) connected(n *node) int {
 			continue
 		}
 		since := c.activeSince(n, m)
-		if m == n || !since.IsZero() && !since.After(c.now.Add(-settled)) {
+		if m == n || !since.IsZero() && !since.After(c.now.Add(-minConnected)) {
 			count++
 		}
 	}
@@ -182,7 +182,8 @@ func (c *Cluster) connected(n *node) int {
 // activeSince returns since when n has been connected to another node. A paused node counts as connected
 // until reads from its connections time out.
 func (c *Cluster) activeSince(n, other *node) time.Time {
-	if !other.runs || other.side != n.side || other.paused && c.now.Sub(other.pausedAt) > settled {
+	timedOut := other.paused && c.now.Sub(other.pausedAt) > minConnected
+	if !other.runs || other.side != n.side || timedOut {
 		return time.Time{}
 	}
 	if n.since.After(other.since) {

@@ -90,17 +90,19 @@ func (c *Cluster) at(endpoint string) *node {
 	return found
 }
 
-// led reports whether the node reaches the leader.
-func (c *Cluster) led(n *node) bool { return c.leader != nil && n.works() && n.side == c.leader.side }
+// reachesLeader reports whether the node reaches the leader.
+func (c *Cluster) reachesLeader(n *node) bool {
+	return c.leader != nil && n.works() && n.side == c.leader.side
+}
 
 // Status implements [membership.Reader].
 func (o *Operator) Status(ctx context.Context, endpoint string) (membership.Status, error) {
 	c := o.cluster
-	n, leave, err := o.enter(ctx, endpoint)
+	n, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return membership.Status{}, err
 	}
-	defer leave()
+	defer unlock()
 	if !n.removedAt.IsZero() { // "failed to find local ID in cluster members"
 		n.runs = false
 		c.log = append(c.log, "panic of "+n.name)
@@ -127,7 +129,7 @@ func (o *Operator) Status(ctx context.Context, endpoint string) (membership.Stat
 	if !n.configured {
 		s.Flags = append([]string{"--name=" + n.name}, n.flags...)
 	}
-	if c.led(n) && n.listed {
+	if c.reachesLeader(n) && n.listed {
 		s.Leader, s.RaftIndex = c.leader.id, c.committed
 	} else {
 		s.Errors = []string{"etcdserver: no leader"}
@@ -137,11 +139,11 @@ func (o *Operator) Status(ctx context.Context, endpoint string) (membership.Stat
 
 // StartTime returns when the node at an endpoint was started, or the zero time if it does not answer.
 func (o *Operator) StartTime(ctx context.Context, endpoint string) time.Time {
-	n, leave, err := o.enter(ctx, endpoint)
+	n, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return time.Time{}
 	}
-	defer leave()
+	defer unlock()
 	return n.since
 }
 
@@ -167,15 +169,16 @@ func errLearner(endpoint string) error {
 // Members implements [membership.Reader].
 func (o *Operator) Members(ctx context.Context, endpoint string, linearizable bool) (membership.List, error) {
 	c := o.cluster
-	n, leave, err := o.enter(ctx, endpoint)
+	n, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return membership.List{}, err
 	}
-	defer leave()
+	defer unlock()
+	isCurrent := c.reachesLeader(n) && n.listed && !n.lagging
 	switch {
 	case n.learner && n.listed:
 		return membership.List{}, errLearner(endpoint)
-	case linearizable && (!c.led(n) || !n.listed || n.lagging):
+	case linearizable && !isCurrent:
 		return membership.List{}, noAnswer(endpoint)
 	}
 	return membership.List{ClusterID: c.id, MemberID: n.id, Members: slices.Clone(n.view)}, nil
@@ -183,11 +186,11 @@ func (o *Operator) Members(ctx context.Context, endpoint string, linearizable bo
 
 // Hash implements [membership.Reader].
 func (o *Operator) Hash(ctx context.Context, endpoint string, revision int64) (membership.Hash, error) {
-	n, leave, err := o.enter(ctx, endpoint)
+	n, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return membership.Hash{}, err
 	}
-	defer leave()
+	defer unlock()
 	if n.learner && n.listed {
 		return membership.Hash{}, errLearner(endpoint)
 	}
@@ -206,11 +209,11 @@ func (o *Operator) Hash(ctx context.Context, endpoint string, revision int64) (m
 
 // Defragment implements [membership.Changer].
 func (o *Operator) Defragment(ctx context.Context, endpoint string) error {
-	n, leave, err := o.enter(ctx, endpoint)
+	n, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer unlock()
 	if n.learner && n.listed {
 		return errLearner(endpoint)
 	}
@@ -221,12 +224,12 @@ func (o *Operator) Defragment(ctx context.Context, endpoint string) error {
 
 // Disarm implements [membership.Changer].
 func (o *Operator) Disarm(ctx context.Context, endpoint string, alarm membership.Alarm) error {
-	n, leave, err := o.enter(ctx, endpoint)
+	n, unlock, err := o.enter(ctx, endpoint)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	if !o.cluster.led(n) {
+	defer unlock()
+	if !o.cluster.reachesLeader(n) {
 		return noAnswer(endpoint)
 	}
 	o.cluster.alarms = slices.DeleteFunc(o.cluster.alarms, func(a membership.Alarm) bool { return a == alarm })

@@ -94,8 +94,8 @@ type node struct {
 	configured       bool // by its environment
 }
 
-// lastWords is how long etcd continues after it has learned of its removal.
-const lastWords = time.Second
+// removalExitDelay is how long etcd continues after it has learned of its removal.
+const removalExitDelay = time.Second
 
 // works reports whether the node runs and is not paused.
 func (n *node) works() bool { return n.runs && !n.paused }
@@ -114,7 +114,7 @@ func (c *Cluster) settle() {
 			if n.removedAt.IsZero() {
 				n.removedAt = c.now
 			}
-			n.runs = c.now.Before(n.removedAt.Add(lastWords))
+			n.runs = c.now.Before(n.removedAt.Add(removalExitDelay))
 			continue
 		}
 		n.term = c.term
@@ -126,8 +126,8 @@ func (c *Cluster) settle() {
 	}
 	list := c.list()
 	for _, n := range c.nodes {
-		heard := n.listed || c.now.After(n.removedAt) && !n.removedAt.IsZero()
-		if c.leader != nil && n.side == c.leader.side && n.works() && heard {
+		getsList := n.listed || c.now.After(n.removedAt) && !n.removedAt.IsZero()
+		if c.reachesLeader(n) && getsList {
 			n.view = list
 		}
 	}
@@ -142,13 +142,19 @@ func (c *Cluster) elect() {
 	c.leader = nil
 	var best *node
 	for _, n := range c.nodes {
-		if n.listed && !n.learner && n.acks() && c.quorate(n.side) && (best == nil || n.applied > best.applied) {
+		if c.canLead(n) && (best == nil || n.applied > best.applied) {
 			best = n
 		}
 	}
 	if best != nil {
 		c.lead(best)
 	}
+}
+
+// canLead reports whether a node can win an election.
+func (c *Cluster) canLead(n *node) bool {
+	isVoter := n.listed && !n.learner
+	return isVoter && n.acks() && c.quorate(n.side)
 }
 
 // lead makes a node the leader. It gives every lease a full TTL again, as etcd does.
@@ -257,7 +263,9 @@ func (c *Cluster) due() (do []func()) {
 
 func (c *Cluster) startAdded() {
 	for _, n := range c.nodes {
-		if c.StartsAfter > 0 && n.listed && !n.published && !n.runs && !n.addedAt.IsZero() && !c.now.Before(n.addedAt.Add(c.StartsAfter)) {
+		neverStarted := n.listed && !n.published && !n.runs
+		isDue := c.StartsAfter > 0 && !n.addedAt.IsZero() && !c.now.Before(n.addedAt.Add(c.StartsAfter))
+		if neverStarted && isDue {
 			c.run(n)
 		}
 	}

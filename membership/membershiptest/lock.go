@@ -23,12 +23,13 @@ func (o *Operator) Lock(ctx context.Context, endpoints []string, who string) (me
 	err := fmt.Errorf("no endpoints")
 	for _, endpoint := range endpoints {
 		var n *node
-		var leave func()
-		if n, leave, err = o.enter(ctx, endpoint); err != nil {
+		var unlock func()
+		n, unlock, err = o.enter(ctx, endpoint)
+		if err != nil {
 			continue
 		}
 		l, lockErr := c.lock(o, n, endpoint, who)
-		leave()
+		unlock()
 		if lockErr != nil {
 			return nil, lockErr
 		}
@@ -42,7 +43,7 @@ func (o *Operator) Lock(ctx context.Context, endpoints []string, who string) (me
 func (c *Cluster) lock(o *Operator, n *node, endpoint, who string) (*lock, error) {
 	c.renew()
 	switch {
-	case !c.led(n):
+	case !c.reachesLeader(n):
 		return nil, noAnswer(endpoint)
 	case c.held != nil:
 		return nil, &membership.LockedError{Who: c.held.who, Since: c.held.since}

@@ -78,10 +78,10 @@ func Parse(description string) (*Cluster, error) {
 		}
 	}
 	c.term-- // the first election
-	if l := c.leader; l != nil && (!l.listed || l.learner || !l.acks() || !c.quorate(l.side)) {
-		return nil, fmt.Errorf("%s cannot lead", l.name)
-	}
 	if c.leader != nil {
+		if !c.canLead(c.leader) {
+			return nil, fmt.Errorf("%s cannot lead", c.leader.name)
+		}
 		c.lead(c.leader)
 	}
 	c.settle()
