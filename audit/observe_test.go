@@ -9,7 +9,7 @@ import (
 )
 
 // A panic in a goroutine that asks a server would end the daemon. The observation of the source gets it, and recovers.
-func TestPanicOfAKnock(t *testing.T) {
+func TestPanicInAProbeReachesTheCaller(t *testing.T) {
 	c := newCluster(t)
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{ConnectStart: func(string, string) { panic("a bug") }})
 	seen := &observation{servers: []server{{address: c.Listener.Addr().String()}}, etcdPorts: []port{{url: c.URL}}}

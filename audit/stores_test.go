@@ -127,7 +127,7 @@ func TestKeptFiles(t *testing.T) {
 	}
 }
 
-func TestRunsBesideANamesake(t *testing.T) {
+func TestRunsOfAnotherClusterWithTheSameNameAreIgnored(t *testing.T) {
 	store, err := file.Open(t.Context(), &url.URL{Path: filepath.Join(t.TempDir(), "store")}, true)
 	if err != nil {
 		t.Fatal(err)

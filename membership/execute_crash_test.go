@@ -166,7 +166,7 @@ func TestKilledAnywhere(t *testing.T) {
 }
 
 // The same for random clusters and targets, killed at random calls.
-func TestKilledByChance(t *testing.T) {
+func TestRandomChangesAreKilledAtRandomCalls(t *testing.T) {
 	const kills = 3
 	points, commands := 0, 0
 	for seed := range uint64(150 / thinning()) {

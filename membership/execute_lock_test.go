@@ -44,7 +44,7 @@ func TestTwoOperators(t *testing.T) {
 	}
 }
 
-func TestTheLockOfTheDeadEndsByItself(t *testing.T) {
+func TestLockOfACrashedOperatorExpires(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	other := c.NewOperator()
 	if _, err := other.Lock(t.Context(), c.Endpoints(), "another"); err != nil {
@@ -116,7 +116,7 @@ func TestASecondRemovalIsApprovedAnew(t *testing.T) {
 	}
 }
 
-func TestAnAlarmKeepsNoCureOut(t *testing.T) {
+func TestAlarmDoesNotBlockTheStepsThatRepairIt(t *testing.T) {
 	for _, s := range []struct {
 		cluster string
 		goal    membership.Goal

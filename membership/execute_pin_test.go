@@ -101,7 +101,7 @@ func TestOnlyAnotherClusterAnswers(t *testing.T) {
 	}
 }
 
-func TestEndpointsOfTwoClustersAreNoChoice(t *testing.T) {
+func TestEndpointsOfTwoClustersAreAUsageError(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader"), there: []string{hostOfM1}}
 	_, err := newOperator(c, client).Run(t.Context(), membership.Remove("m3"))

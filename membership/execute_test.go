@@ -217,7 +217,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 }
 
 // A forced step is taken although it is refused, with a warning.
-func TestForcedAndLost(t *testing.T) {
+func TestForcedStepWarnsAndCanLoseQuorum(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2 learner stopped")
 	op := newOperator(c, c)
 	op.ForceUnsafe = "a test of what happens"

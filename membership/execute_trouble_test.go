@@ -165,7 +165,7 @@ func TestTheBackupComesOnceAndWithoutALock(t *testing.T) {
 	}
 }
 
-func TestTheAutomationIsTold(t *testing.T) {
+func TestOnStepReceivesTheEvents(t *testing.T) {
 	c := membershiptest.New(t, "cluster id=cafe\nm1 leader zone=a\nm3 stopped zone=b id=deadbeef00000003\nm2")
 	op := newOperator(c, c)
 	var events []string
@@ -249,7 +249,7 @@ func TestSlowMemberIsNotDead(t *testing.T) {
 
 // If a voter that stays dies on the way, no healthy one is removed: with the dead one removed or started in its place, the
 // cluster survives one failure more.
-func TestNoHealthyVoterGoesWhileAnotherIsDown(t *testing.T) {
+func TestNoHealthyVoterIsRemovedWhileAnotherIsDown(t *testing.T) {
 	const five = threeVoters + "\nm4\nm5"
 	for name, s := range map[string]struct {
 		cluster string

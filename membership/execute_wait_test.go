@@ -113,7 +113,7 @@ func TestAReplacementThatIsBehindIsNotReplaced(t *testing.T) {
 }
 
 // Force applies to reasons that last. The command waits for a voter that is slow for a moment.
-func TestForceWaitsForPassingReasons(t *testing.T) {
+func TestForceWaitsForTemporaryRefusals(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2\nm3 paused")
 	c.After(2*time.Second, func() { c.Resume("m3") })
 	op := newOperator(c, c)
@@ -167,7 +167,7 @@ func (h *hidden) Status(ctx context.Context, endpoint string) (membership.Status
 
 // If a step was refused before a long wait, the five seconds start again
 // after it.
-func TestADoubtDoesNotOutlastAWait(t *testing.T) {
+func TestRefusalIsCheckedAgainAfterALongWait(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2\nm3 learner")
 	client := &hidden{Operator: c.NewOperator(), endpoint: "https://192.0.2.2:2379"}
 	op := newOperator(c, client)
@@ -202,7 +202,7 @@ func (s *stale) Status(ctx context.Context, endpoint string) (membership.Status,
 	return status, err
 }
 
-func TestAlarmsAreThoseOfTheLeader(t *testing.T) {
+func TestAlarmsAreReadFromTheLeader(t *testing.T) {
 	for cluster, counts := range map[string]bool{
 		"m1 leader\nm2\nm3 lagging":  false, // it has not applied the end of the alarm
 		"m1 leader\nm2\nm3 ghost":    false,

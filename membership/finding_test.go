@@ -237,7 +237,7 @@ func says(f membership.Finding, want string) bool {
 }
 
 // A removed member that still runs is found if its endpoint is given.
-func TestGhost(t *testing.T) {
+func TestRemovedMemberThatStillRunsIsReported(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2\nm3\nm4 ghost client=https://192.0.2.44:2379")
 	o := lookFrom(t, c, append(c.Endpoints(), "https://192.0.2.44:2379")...)
 	if got := len(o.State().Members); got != 3 {
@@ -310,7 +310,7 @@ func (a *asking) Hash(ctx context.Context, endpoint string, revision int64) (mem
 }
 
 // The errors that a member reports are findings, except that it has no leader, which is observed anyway.
-func TestMembersComplain(t *testing.T) {
+func TestErrorsOfMembersAreFindings(t *testing.T) {
 	o := lookFrom(t, membershiptest.New(t, "m1 leader\nm2\nm3 cut"))
 	o.Members[1].Status.Errors = []string{"etcdserver: the disk is slow"}
 	want := []string{"m2 says: etcdserver: the disk is slow"}

@@ -232,7 +232,7 @@ func TestStepsOfAMemberThatIsGone(t *testing.T) {
 
 // The choice of the next leader does not depend on small differences in latency, so that a plan does not
 // change after it was shown.
-func TestChanceDoesNotChangeThePlan(t *testing.T) {
+func TestLatencyJitterDoesNotChangeThePlan(t *testing.T) {
 	for _, text := range []string{
 		"m1 leader\nm2 latency=1ms\nm3 latency=2ms",
 		"m1 leader\nm2 latency=3ms\nm3 latency=1ms",

@@ -71,7 +71,7 @@ func TestVersionsThatMakeAStepUnsafe(t *testing.T) {
 }
 
 // An upgrade to 3.7 has to start from 3.6.11 or later.
-func TestTooOldBeside37(t *testing.T) {
+func TestMemberTooOldFor37IsReported(t *testing.T) {
 	for version, want := range map[string]string{
 		"3.6.10": "warning bug-upgrade: m2 (3.6.10): a version which is not guaranteed to work together with 3.7 -> " +
 			"upgrade every member to etcd 3.6.11 or later before upgrading to 3.7" + installer.Upgrade,

@@ -14,7 +14,7 @@ import (
 
 // A member lost its disk, and was started with the flags with which the cluster began. Wherever one looks from, the first line says so, no
 // line suggests to add or replace another member, and no member is changed.
-func TestAMemberFoundsItsOwnCluster(t *testing.T) {
+func TestMemberThatBootstrapsItsOwnClusterIsReported(t *testing.T) {
 	for _, story := range []struct{ name, cluster, founded, first, remedy string }{
 		{"the others have a quorum", "m1\nm2 leader\nm3", "m1 leader",
 			"m1 has lost its data and bootstrapped a cluster of its own: https://192.0.2.1:2379 is at revision 90000, but " +

@@ -9,7 +9,7 @@ import (
 )
 
 // kubelet restarts an etcd that does not have the paths of its probes.
-func TestProbesAreThoseOfTheVersion(t *testing.T) {
+func TestProbesMatchTheEtcdVersion(t *testing.T) {
 	for version, want := range map[string][3]string{ // liveness, readiness, startup
 		"3.5.3":  {"/health?exclude=NOSPACE&serializable=true", "", "/health?serializable=false"},
 		"3.5.10": {"/health?exclude=NOSPACE&serializable=true", "", "/health?serializable=false"},

@@ -26,7 +26,7 @@ func added(t *testing.T, name string) membership.StartedMember {
 }
 
 // The environment equals the output of etcdctl member add, which scripts parse.
-func TestEnvironmentIsThatOfEtcdctl(t *testing.T) {
+func TestEnvironmentMatchesEtcdctl(t *testing.T) {
 	const want = `ETCD_NAME="m4"
 ETCD_INITIAL_CLUSTER="m1=https://192.0.2.1:2380,m2=https://192.0.2.2:2380,m3=https://192.0.2.3:2380,m4=https://192.0.2.4:2380"
 ETCD_INITIAL_ADVERTISE_PEER_URLS="https://192.0.2.4:2380"
@@ -169,7 +169,7 @@ const odd = `it's $(HOME) "${x}" %n \ # & ; * {}: é`
 
 // The rendered command line runs twice in a shell with a fake etcd that prints its arguments, on the host of an old member and
 // on a new one. At the second run, the directory belongs to the new member.
-func TestAShellReadsTheCommandLineAsItIsMeant(t *testing.T) {
+func TestRenderedCommandLineIsQuotedForTheShell(t *testing.T) {
 	for _, old := range []bool{true, false} {
 		n := added(t, odd)
 		n.OldID = 0xabc

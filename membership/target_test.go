@@ -40,7 +40,7 @@ members:
 	}
 }
 
-func TestTargetsThatNoClusterCanBe(t *testing.T) {
+func TestInvalidTargetsAreRefused(t *testing.T) {
 	const m1 = "- {name: m1, peerURLs: [https://h1:2380]}\n"
 	for _, c := range []struct{ text, want string }{
 		{"", "target: no voter"},
@@ -104,7 +104,7 @@ func FuzzParseTarget(f *testing.F) {
 }
 
 // A file is read as it is written, wherever its document stands, and whatever its names look like.
-func TestTargetAsPeopleSaveIt(t *testing.T) {
+func TestTargetAcceptsCommonYAMLStyles(t *testing.T) {
 	for _, name := range []string{"04", "0x1f", "1e3", "1.10", "no", "on", "2027-01-04", "1_000"} {
 		list := "members:\n- {name: " + name + ", peerUrls: [https://h1:2380], zone: " + name + ", learner: no, ssh: }\n"
 		for _, text := range []string{

@@ -63,7 +63,7 @@ func TestUnconfirmed(t *testing.T) {
 	}
 }
 
-func TestEndpointsAreCalled(t *testing.T) {
+func TestEndpointLabelAndHostPort(t *testing.T) {
 	for _, c := range []struct {
 		endpoint Endpoint
 		label    string

@@ -104,7 +104,7 @@ func TestInterruptedWhileWaitingForLock(t *testing.T) {
 }
 
 // A process that was ready and has ended since does not complete the change.
-func TestReadyAndGone(t *testing.T) {
+func TestProcessThatExitsAfterReadinessDoesNotCompleteTheChange(t *testing.T) {
 	n := newNode(t, three)
 	crashed := 0
 	n.point = func(n *node, point string) {

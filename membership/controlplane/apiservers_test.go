@@ -148,7 +148,7 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 
 // A mark of a run that was just killed still counts. An older one is replaced, because apiservers may use the
 // member again since then.
-func TestLeftMark(t *testing.T) {
+func TestMarkOfAKilledRunCountsOnlyIfRecent(t *testing.T) {
 	for age, kept := range map[time.Duration]bool{time.Minute: true, time.Hour: false} {
 		r := &registry{}
 		_ = r.Withdraw(t.Context(), apiserver.Withdrawal{ID: 3, Who: "killed", Since: began.Add(-age)})
@@ -193,7 +193,7 @@ func TestAnEtcdWithoutApiservers(t *testing.T) {
 }
 
 // An alarm forbids marks. Package membership knows what that means for its steps.
-func TestAnAlarm(t *testing.T) {
+func TestWithdrawFailsDuringAnAlarm(t *testing.T) {
 	r := &registry{alarmed: apiserver.ErrAlarmed}
 	_ = r.Report(t.Context(), on("cp-1", true, 1, 3))
 	a, _ := newApiservers(r)

@@ -121,7 +121,7 @@ func TestReadKubeadmCluster(t *testing.T) {
 	}
 }
 
-func TestEncryptionOfAManifestComesBack(t *testing.T) {
+func TestEncryptionSettingsOfAManifestAreRestored(t *testing.T) {
 	dir, d := t.TempDir(), dbtest.New(t)
 	d.Put("/registry/pods/kube-system/kube-apiserver-cp1", `{"spec": {
 		"containers": [{"command": ["kube-apiserver", "--encryption-provider-config=/enc/e.yaml"], "volumeMounts": [

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestOnlyWholeAddressesMove(t *testing.T) {
+func TestOnlyWholeAddressesAreReplaced(t *testing.T) {
 	moves := Moves{"10.0.0.1": "10.1.0.9", "fd00::1": "fd01::9"}
 	const same = "10.0.0.12 110.0.0.1 10.0.0.1/24 10.0.0.1.example fd00::12 fd00::1:2"
 	for text, want := range map[string]string{

@@ -68,7 +68,7 @@ func TestOnlyDirectoriesOfEtcdAreChanged(t *testing.T) {
 	})
 }
 
-func TestCopiesAreAsClosedAsTheirOriginals(t *testing.T) {
+func TestCopiesAreAsPrivateAsTheirOriginals(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()
 		for _, dir := range []string{"/etc/missing", "/etc/open", "/etc/vault"} {

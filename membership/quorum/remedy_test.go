@@ -175,7 +175,7 @@ func shortest(all map[place]route, step Step) (best route, found bool) {
 }
 
 // The state after a step equals that of the oracle, and the old state is unchanged.
-func TestAfterIsAsPlayed(t *testing.T) {
+func TestStateAfterAStepAgreesWithTheOracle(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	states, steps := 0, 0

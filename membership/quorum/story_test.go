@@ -237,7 +237,7 @@ func TestLocks(t *testing.T) {
 	}
 }
 
-func TestCountsForPeople(t *testing.T) {
+func TestCountsAreDescribedInWords(t *testing.T) {
 	for _, c := range []struct {
 		count      quorum.Count
 		text, even string

@@ -70,7 +70,7 @@ func checkZones(t *testing.T, s State, voters, spread int) {
 }
 
 // A voter whose removal is safe is one whose removal leaves the greatest reserve.
-func TestRemovalsLeaveTheGreatestReserve(t *testing.T) {
+func TestRemovalsLeaveTheGreatestFaultTolerance(t *testing.T) {
 	removals := 0
 	for voters := 2; voters <= 7; voters++ {
 		for s := range statesOf(voters, 0, healed) {

@@ -48,7 +48,7 @@ func TestAHostInTheJournalCannotPoseAsTheModel(t *testing.T) {
 	}
 }
 
-func TestAJournalThatIsNoJSONNamesTheWayOut(t *testing.T) {
+func TestInvalidJournalHasAHintToDeleteIt(t *testing.T) {
 	s := newSite(t, three)
 	s.journal = []byte("<html>")
 	_, err := s.do("add m4")

@@ -146,7 +146,7 @@ func TestRepeatedGrowthNamesTheUnguardedNode(t *testing.T) {
 }
 
 // A site that reports nothing unfinished is at the start or at the goal.
-func TestKilledChangeIsContinuedByThePrintedLine(t *testing.T) {
+func TestKilledChangeIsContinuedByThePrintedCommand(t *testing.T) {
 	forEach(t, changes, func(t *testing.T, d drama) {
 		d.killedAfterEachCall(t, func(s *site, start, goal string) {
 			if work := s.unfinished(); len(work) > 0 {
@@ -161,7 +161,7 @@ func TestKilledChangeIsContinuedByThePrintedLine(t *testing.T) {
 	})
 }
 
-func TestKilledChangeIsGivenUpByThePrintedLine(t *testing.T) {
+func TestKilledChangeIsGivenUpByThePrintedCommand(t *testing.T) {
 	forEach(t, changes, func(t *testing.T, d drama) {
 		givenUp := 0
 		d.killedAfterEachCall(t, func(s *site, start, _ string) {

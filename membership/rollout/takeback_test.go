@@ -65,7 +65,7 @@ func TestAMemberBehindAFirewallCanBeReplaced(t *testing.T) {
 	expect.Contains(t, s.state(), servers(1, 2, 4))
 }
 
-func TestAMemberAtLocalhostGetsTheLinesForARealAddress(t *testing.T) {
+func TestAMemberAtLocalhostGetsTheCommandsForARealAddress(t *testing.T) {
 	s := newSite(t, "m1 leader peer=http://localhost:2380 client=https://192.0.2.1:2379")
 	_, err := s.do("add m2")
 	expect.Contains(t, fail.Hint(err), "\netcdha member update m1 --peer-urls=http://192.0.2.1:2380\n",

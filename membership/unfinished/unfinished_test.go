@@ -25,7 +25,7 @@ func withFiles(t *testing.T, files map[string]string) {
 	host.Root = root
 }
 
-func TestWorkOnAHostHasBothLines(t *testing.T) {
+func TestUnfinishedWorkShowsHowToContinueAndGiveUp(t *testing.T) {
 	for _, c := range [][3]string{ // a file, its text, and parts of the finding
 		{RosterFile, "{}", "a recovery has not finished (since 2026-03-01 12:00:00 UTC)|etcdha recover\n|rm " + RosterFile},
 		{RosterFile, `{"rollback": {"at": "1h"}}`, "the rollback to 1h has|etcdha recover --at 1h\n"},
@@ -69,7 +69,7 @@ func TestRestartExplainsItsMemberOnOtherHosts(t *testing.T) {
 	}
 }
 
-func TestOldAndDamagedRecordsAreNoWork(t *testing.T) {
+func TestOldAndDamagedRecordsAreIgnored(t *testing.T) {
 	withFiles(t, map[string]string{RosterFile: "{}", RestartFile: `{"IsOpen": false}`})
 	if work := OnHost(noon.Add(RosterLife+time.Second), false); len(work) > 0 {
 		t.Errorf("old: %+v", work)
@@ -81,7 +81,7 @@ func TestOldAndDamagedRecordsAreNoWork(t *testing.T) {
 }
 
 // Package rollout types these lines after each kill. Here are the records that it does not write.
-func TestLinesOfAChange(t *testing.T) {
+func TestCommandsThatContinueOrGiveUpAChange(t *testing.T) {
 	const at = `"peerURLs": ["https://192.0.2.4:2380"]`
 	for _, c := range [][2]string{
 		{

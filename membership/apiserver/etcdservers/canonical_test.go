@@ -22,7 +22,7 @@ func changed(canonical func(string) (string, error), before, after string, from,
 type edit struct{ from, to string }
 
 // In YAML, every change beside the list is found. Only comments and the style may differ.
-func TestOnlyTheListInYAML(t *testing.T) {
+func TestOnlyTheServerListMayChangeInYAML(t *testing.T) {
 	const was, is = "https://10.0.0.11:2379", "https://b:2379,https://c:2379"
 	manifest := pod("command:\n- kube-apiserver\n- --etcd-servers=" + was + "\n- --v=2")
 	config := func(list string) string {

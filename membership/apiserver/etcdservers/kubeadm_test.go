@@ -131,7 +131,7 @@ func TestEndpointsLineByLine(t *testing.T) {
 
 // Replacing one server keeps the quotes and comments of its line. After the reverse change, the file is as
 // before.
-func TestEndpointsThereAndBack(t *testing.T) {
+func TestEndpointsRoundTrip(t *testing.T) {
 	data, err := os.ReadFile("testdata/kubeadm/comments.yaml")
 	if err != nil {
 		t.Fatal(err)

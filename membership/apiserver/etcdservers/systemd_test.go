@@ -112,7 +112,7 @@ func answer(t *testing.T, name string, ask func(*testing.T, systemd) string) str
 }
 
 // Words, escapes, specifiers and continued lines are parsed as by systemd.
-func TestWordsAreThoseOfSystemd(t *testing.T) {
+func TestWordSplittingMatchesSystemd(t *testing.T) {
 	data, err := os.ReadFile("testdata/systemd/words.service")
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +169,7 @@ func quote(words []string) string {
 }
 
 // Variables are expanded as by a running systemd.
-func TestVariablesAreThoseOfSystemd(t *testing.T) {
+func TestVariablesMatchSystemd(t *testing.T) {
 	const unit = "/etc/systemd/system/expand.service"
 	files := fstest.MapFS{}
 	for name, from := range map[string]string{unit[1:]: "expand.service", "etc/expand.env": "expand.env"} {
@@ -211,7 +211,7 @@ var asked = map[string]string{
 }
 
 // An environment file has the same values as in systemd.
-func TestEnvironmentIsThatOfSystemd(t *testing.T) {
+func TestEnvironmentMatchesSystemd(t *testing.T) {
 	entries, err := os.ReadDir("testdata/systemd/environment")
 	if err != nil {
 		t.Fatal(err)

@@ -150,7 +150,7 @@ func TestUnits(t *testing.T) {
 
 // A change of a list and its reverse restore the file, also with CRLF line endings and without a final
 // newline.
-func TestUnitsThereAndBack(t *testing.T) {
+func TestUnitsRoundTrip(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for _, h := range append(hosts(t, "unit"), environmentHosts(t)...) {
 		f, err := Read(h.files, h.read[0])

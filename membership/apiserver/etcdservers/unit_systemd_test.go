@@ -12,7 +12,7 @@ import (
 )
 
 // systemd accepts every unit of the corpus, before and after a change, and parses the same words.
-func TestUnitsAreSoundToSystemd(t *testing.T) {
+func TestSystemdAcceptsTheUnits(t *testing.T) {
 	s := findSystemd(t)
 	for _, h := range hosts(t, "unit") {
 		f, err := Read(h.files, h.read[0])

@@ -293,7 +293,7 @@ func TestHoldingAnOlderContent(t *testing.T) {
 }
 
 // The check of the bytes accepts only changes of the list.
-func TestOnlyTheList(t *testing.T) {
+func TestOnlyTheServerListMayChange(t *testing.T) {
 	from, to := []string{"https://a:1", "https://b:1"}, []string{"https://c:1"}
 	for _, c := range []struct {
 		after string

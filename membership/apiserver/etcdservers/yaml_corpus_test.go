@@ -120,7 +120,7 @@ func diff(before, after string) string {
 }
 
 // A change of a list and its reverse restore the file.
-func TestThereAndBack(t *testing.T) {
+func TestYAMLRoundTrip(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, name := range corpusFiles(t, "pod", "kubeadm") {
 		data, err := os.ReadFile(name)
