@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // An error that keeps an instance from taking part in the election is shown before all others while it lasts, and replaces the
@@ -35,9 +36,12 @@ func TestFleetShowsTroubleOfTheElection(t *testing.T) {
 			t.Errorf("then %q to %q, want %q to %q", got[1].Err, got[len(got)-1].Err, newest, oldest)
 		}
 		b.fails(nil)
-		if got := n.of("c").Troubles; len(got) != status.MaxTroubles || got[0].What != "verify" || got[len(got)-1].Err != numbered(0).Error() {
-			t.Errorf("in the end: %d, %+v", len(got), got)
+		got = n.of("c").Troubles
+		if len(got) != status.MaxTroubles {
+			w.t.Fatalf("got %d troubles in the end, want %d: %+v", len(got), status.MaxTroubles, got)
 		}
+		expect.Equal(t, "subject of the first trouble", got[0].What, "verify")
+		expect.Equal(t, "error of the last trouble", got[len(got)-1].Err, numbered(0).Error())
 		n.stop()
 	})
 }

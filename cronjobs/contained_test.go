@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // bug panics until 9:20, like code that misses a header in an answer.
@@ -33,9 +34,13 @@ func TestRunPanics(t *testing.T) {
 		verify.Deadline = 25 * time.Second
 		n := w.start("a", named("bad", verify), named("good", w.job(jobname.Prune, "0 * * * *")))
 		w.until("09:10:00")
-		if got := n.of("bad").Troubles; len(got) != 1 || got[0].What != "verify" || got[0].Err != "panic: no header" || !strings.Contains(got[0].Hint, "bug in etcdha") {
-			t.Errorf("troubles: %+v", got)
+		got := n.of("bad").Troubles
+		if len(got) != 1 {
+			w.t.Fatalf("got %d troubles, want 1: %+v", len(got), got)
 		}
+		expect.Equal(t, "subject of the trouble", got[0].What, "verify")
+		expect.Equal(t, "error of the trouble", got[0].Err, "panic: no header")
+		expect.Contains(t, got[0].Hint, "bug in etcdha")
 		w.until("10:10:00")
 		n.stop()
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a, 2 tries, other: panic: no header", "10T10:00 by a"})
@@ -102,16 +107,20 @@ func TestClusterRestartsAfterPanic(t *testing.T) {
 				n := w.start("a", bad, named("good", w.job(jobname.Prune, "0 * * * *")))
 				w.until("09:19:00")
 				shown := n.of("bad")
-				if len(shown.Troubles) == 0 || shown.Troubles[0].Err != "panic: no header" || shown.Err != "panic: no header" || shown.Active != "" {
-					t.Errorf("shown is %+v", shown)
+				if len(shown.Troubles) == 0 {
+					w.t.Fatalf("got no trouble, want the panic: %+v", shown)
 				}
+				expect.Equal(t, "error of the first trouble", shown.Troubles[0].Err, "panic: no header")
+				expect.Equal(t, "error during the pause", shown.Err, "panic: no header")
+				expect.Equal(t, "active instance during the pause", shown.Active, "")
 				if got := w.workers("bad"); got != 0 {
 					t.Errorf("%d workers are open during the pause", got)
 				}
 				w.until("10:10:00")
-				if shown := n.of("bad"); shown.Err != "" || shown.Active != "a" || w.workers("bad") != 1 {
-					t.Errorf("afterwards %+v is shown, and %d workers are open", shown, w.workers("bad"))
-				}
+				shown = n.of("bad")
+				expect.Equal(t, "error after the pause", shown.Err, "")
+				expect.Equal(t, "active instance after the pause", shown.Active, "a")
+				expect.Equal(t, "open workers after the pause", w.workers("bad"), 1)
 				n.stop()
 				w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a", "10T10:00 by a"})
 				w.same("others", w.records(jobname.Prune), []string{"10T09:00 by a", "10T10:00 by a"})

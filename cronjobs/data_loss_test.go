@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The loss of all data is told once by the active instance, within a minute, and so is its end. An observation that cannot
@@ -24,9 +25,11 @@ func TestLostData(t *testing.T) {
 		w.until("09:11:00")
 		told := w.told()
 		text := "a emergency: c: the cluster has lost its data: m1 has revision 812, but backup b1 in s3 has revision 48,213"
-		if len(told) != 1 || !strings.Contains(told[0], text) || !strings.Contains(w.events[0].Hint, "etcdha recover") {
-			t.Errorf("after a minute: %q", told)
+		if len(told) != 1 {
+			w.t.Fatalf("got %d events after a minute, want 1: %+v", len(told), told)
 		}
+		expect.Contains(t, told[0], text)
+		expect.Contains(t, w.events[0].Hint, "etcdha recover")
 		w.until("09:30:00")
 		w.change(func() { w.lost, w.quorum = nil, func() bool { return false } })
 		w.until("09:40:00")
@@ -39,8 +42,12 @@ func TestLostData(t *testing.T) {
 		w.until("09:51:00")
 		one.stop()
 		two.stop()
-		if len(w.events) != 2 || w.events[1].Kind != notify.Recovery || w.events[1].Since.IsZero() {
-			t.Errorf("in the end: %q", w.told())
+		if len(w.events) != 2 {
+			w.t.Fatalf("got %d events in the end, want 2: %+v", len(w.events), w.events)
+		}
+		expect.Equal(t, "kind of the last event", w.events[1].Kind, notify.Recovery)
+		if w.events[1].Since.IsZero() {
+			t.Errorf("the recovery does not say when the loss began: %+v", w.events[1])
 		}
 	})
 }
@@ -53,9 +60,11 @@ func TestLostDataIsToldEachDay(t *testing.T) {
 		w.change(func() { w.lost = &status.Lost{Members: "m1", Revision: 812, Backup: "b1", Store: "s3", Had: 48213} })
 		time.Sleep(reminderPeriod + time.Hour) // in the time of the story
 		n.stop()
-		if len(w.events) != 2 || w.events[1].Kind != notify.Emergency || w.events[1].Subject != notify.Data {
-			t.Errorf("after a day: %q", w.told())
+		if len(w.events) != 2 {
+			w.t.Fatalf("got %d events after a day, want 2: %+v", len(w.events), w.events)
 		}
+		expect.Equal(t, "kind of the reminder", w.events[1].Kind, notify.Emergency)
+		expect.Equal(t, "subject of the reminder", w.events[1].Subject, notify.Data)
 	})
 }
 
@@ -87,9 +96,12 @@ func TestNewLineage(t *testing.T) {
 		see(first, second, third, fourth)
 		w.until("09:50:00")
 		n.stop()
-		if told := w.told(); len(told) != 2 || !strings.Contains(told[1], "the newest backup is suspicious") || !strings.Contains(w.events[1].Hint, "in the store s3: etcdha snapshot accept b4") {
-			t.Errorf("after a large deletion: %q", told)
+		told := w.told()
+		if len(told) != 2 {
+			w.t.Fatalf("got %d events after a large deletion, want 2: %+v", len(told), told)
 		}
+		expect.Contains(t, told[1], "the newest backup is suspicious")
+		expect.Contains(t, w.events[1].Hint, "in the store s3: etcdha snapshot accept b4")
 	})
 }
 

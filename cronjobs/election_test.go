@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // With the real elector, another instance takes over when the lease of a killed instance is over, or at once
@@ -241,11 +242,10 @@ func TestOnceUnderAlarm(t *testing.T) {
 			n.underAlarm(member + 1)
 			begin := time.Now()
 			_, err := n.Once(context.Background(), "c", jobname.Defrag)
-			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot run the defrag job for cluster c: the job needs a lock in etcd, "+
-				"but etcd grants no locks while an alarm is active" ||
-				fail.Hint(err) != status.ByHand(jobname.Defrag)+"; etcdha alarm list shows how to clear the alarm" {
-				t.Errorf("Once: %v, hint %q", err, fail.Hint(err))
-			}
+			expect.ErrorIs(t, err, fail.ErrUnsafe)
+			expect.Equal(t, "error", fmt.Sprint(err), "cannot run the defrag job for cluster c: the job needs a lock in etcd, "+
+				"but etcd grants no locks while an alarm is active")
+			expect.Equal(t, "hint", fail.Hint(err), status.ByHand(jobname.Defrag)+"; etcdha alarm list shows how to clear the alarm")
 			if waited := time.Since(begin); waited > election.DefaultLeaseDuration {
 				t.Errorf("it has waited for %s", waited)
 			}

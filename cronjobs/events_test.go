@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Events about failures and recoveries do not depend on the active instance.
@@ -46,9 +47,11 @@ func TestEvents(t *testing.T) {
 		w.same("told", w.told(), []string{"08:59:00 a failure: c: snapshot failed: refused",
 			"10:10:00 b failure: c: snapshot still fails: refused", // once for each process, since the earlier event may be lost
 			"12:00:00 b failure: c: snapshot still fails: refused", "13:00:00 b recovery: c: snapshot succeeds again (was: refused)"})
-		if e := w.events[0]; e.Error != "refused" || e.Job != "snapshot" || e.Cluster != "c" || e.Instance != "a" {
-			t.Errorf("failure: %+v", e)
-		}
+		failure := w.events[0]
+		expect.Equal(t, "error", failure.Error, "refused")
+		expect.Equal(t, "job", failure.Job, "snapshot")
+		expect.Equal(t, "cluster", failure.Cluster, "c")
+		expect.Equal(t, "instance", failure.Instance, "a")
 		// b was restarted, and knows the failures from the record of 11:00 on.
 		if e := w.events[3]; e.Kind != notify.Recovery || e.Since.UTC().Format("15:04") != "11:00" {
 			t.Errorf("recovery: %+v", e)
@@ -144,9 +147,11 @@ func TestNobodyIsActive(t *testing.T) {
 			"09:35:10 a failure: c: no instance runs the jobs: no member answers",
 			"09:59:10 a recovery: c: b runs the jobs",
 			"10:02:10 a recovery: d: a runs the jobs"})
-		if e := w.events[0]; e.Error != "open ca.crt: no such file" || e.Hint != "mount it" || e.Cluster != "d" || e.Job != "" {
-			t.Errorf("failure: %+v", e)
-		}
+		failure := w.events[0]
+		expect.Equal(t, "error", failure.Error, "open ca.crt: no such file")
+		expect.Equal(t, "hint", failure.Hint, "mount it")
+		expect.Equal(t, "cluster", failure.Cluster, "d")
+		expect.Equal(t, "job", failure.Job, "")
 		if since := w.events[4].Since.UTC().Format("2 15:04"); since != "10 09:30" {
 			t.Errorf("recovered from %s on", since)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Errors that may be temporary are retried: all errors of a snapshot except usage errors, and joined errors
@@ -50,8 +51,9 @@ func TestASummaryOfAFailedRun(t *testing.T) {
 		n := w.start("a", named("c", w.job(jobname.Verify, "0 * * * *")))
 		w.until("09:01:00")
 		n.stop()
-		if r := w.kept[0]; r.Passed || r.Summary != "s3: 3 of 3 backups" || r.Error != "store local: which?" {
-			t.Errorf("record: %+v", r)
-		}
+		r := w.kept[0]
+		expect.Equal(t, "passed", r.Passed, false)
+		expect.Equal(t, "summary", r.Summary, "s3: 3 of 3 backups")
+		expect.Equal(t, "error", r.Error, "store local: which?")
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Each instance observes a cluster at its start, then each minute at a fixed second, and after
@@ -20,8 +21,12 @@ func TestObserve(t *testing.T) {
 		one, two := w.start("a", c), w.start("b", c)
 		b.give("a")
 		w.until("09:09:30")
-		if s := two.of("c"); s.ID != "c1" || !s.Quorum || s.Name != "c" || time.Since(s.Observed) > time.Minute {
-			t.Errorf("a standby says %+v", s)
+		standby := two.of("c")
+		expect.Equal(t, "cluster ID on the standby", standby.ID, "c1")
+		expect.Equal(t, "quorum on the standby", standby.Quorum, true)
+		expect.Equal(t, "cluster name on the standby", standby.Name, "c")
+		if age := time.Since(standby.Observed); age > time.Minute {
+			t.Errorf("the observation of the standby is %s old, want at most a minute", age)
 		}
 		one.stop()
 		two.stop()
@@ -120,9 +125,12 @@ func TestRunByHandEndsFailure(t *testing.T) {
 		time.Sleep(rereadPeriod + observePeriod)
 		w.change(func() { clear(w.asked) })
 		for _, n := range []*node{one, two} {
-			if last := n.of("c").Jobs[0].Last; last == nil || !last.Passed || last.Instance != "person" {
-				t.Errorf("%s reports %+v", n.name, last)
+			last := n.of("c").Jobs[0].Last
+			if last == nil {
+				w.t.Fatalf("%s: got no last run, want the manual one", n.name)
 			}
+			expect.Equal(t, n.name+": last run passed", last.Passed, true)
+			expect.Equal(t, n.name+": instance of the last run", last.Instance, "person")
 		}
 		time.Sleep(6 * 24 * time.Hour)
 		w.change(func() {
@@ -146,26 +154,34 @@ func TestFleetIsACopy(t *testing.T) {
 		n := w.start("a", named("c", w.job(jobname.Prune, "*/2 * * * *"), w.job(jobname.Verify, "30 */6 * * *")))
 		w.until("09:00:10")
 		first := n.Fleet()
-		if first.Instance != "a" || first.Version != "v1" || !first.Now.Equal(time.Now()) || first.Config.File != "etcdha.yaml" {
-			t.Errorf("fleet: %+v", first)
-		}
+		expect.Equal(t, "instance", first.Instance, "a")
+		expect.Equal(t, "version", first.Version, "v1")
+		expect.Equal(t, "time", first.Now, time.Now())
+		expect.Equal(t, "configuration file", first.Config.File, "etcdha.yaml")
 		prune, verify := first.Clusters[0].Jobs[0], first.Clusters[0].Jobs[1]
-		if prune.Running.IsZero() || prune.Attempt != 1 || prune.Last != nil || prune.Schedule != "*/2 * * * *" ||
-			prune.Next.UTC().Format(time.TimeOnly) != "09:02:00" || prune.Expected.UTC().Format(time.TimeOnly) != "08:58:00" {
-			t.Errorf("prune: %+v", prune)
-		}
-		if verify.Next.UTC().Format(time.TimeOnly) != "12:30:00" || verify.Expected.UTC().Format(time.TimeOnly) != "00:30:00" || !verify.Running.IsZero() {
-			t.Errorf("verify: %+v", verify)
-		}
+		expect.Equal(t, "prune is running", !prune.Running.IsZero(), true)
+		expect.Equal(t, "attempt of prune", prune.Attempt, 1)
+		expect.Equal(t, "last run of prune", prune.Last, nil)
+		expect.Equal(t, "schedule of prune", prune.Schedule, "*/2 * * * *")
+		expect.Equal(t, "next slot of prune", prune.Next.UTC().Format(time.TimeOnly), "09:02:00")
+		expect.Equal(t, "expected slot of prune", prune.Expected.UTC().Format(time.TimeOnly), "08:58:00")
+		expect.Equal(t, "next slot of verify", verify.Next.UTC().Format(time.TimeOnly), "12:30:00")
+		expect.Equal(t, "expected slot of verify", verify.Expected.UTC().Format(time.TimeOnly), "00:30:00")
+		expect.Equal(t, "verify is running since", verify.Running, time.Time{})
 		w.until("09:05:00")
 		if again := first.Clusters[0].Jobs[0]; again != prune {
 			t.Errorf("it has become %+v", again)
 		}
 		second := n.Fleet().Clusters[0].Jobs[0]
-		if second.Last == nil || !second.Last.Passed || second.Last.Slot.Minute() != 4 || !second.Running.IsZero() || second.Attempt != 0 ||
-			second.Next.UTC().Format(time.TimeOnly) != "09:06:00" || second.Expected.UTC().Format(time.TimeOnly) != "09:02:00" {
-			t.Errorf("prune: %+v, last %+v", second, second.Last)
+		if second.Last == nil {
+			w.t.Fatalf("got no last run of prune, want one: %+v", second)
 		}
+		expect.Equal(t, "later: last run passed", second.Last.Passed, true)
+		expect.Equal(t, "later: minute of the last slot", second.Last.Slot.Minute(), 4)
+		expect.Equal(t, "later: running since", second.Running, time.Time{})
+		expect.Equal(t, "later: attempt", second.Attempt, 0)
+		expect.Equal(t, "later: next slot", second.Next.UTC().Format(time.TimeOnly), "09:06:00")
+		expect.Equal(t, "later: expected slot", second.Expected.UTC().Format(time.TimeOnly), "09:02:00")
 		n.stop()
 	})
 }
@@ -181,9 +197,10 @@ func TestTroubles(t *testing.T) {
 		}
 		c.addTrouble("prune", numbered(20))
 		got := n.of("c").Troubles
-		if len(got) != status.MaxTroubles || got[0].Err != "error e20" || got[1].Err != "error e24" || got[2].Err != "error e23" {
-			t.Errorf("%d troubles: %+v", len(got), got)
+		if len(got) != status.MaxTroubles {
+			w.t.Fatalf("got %d troubles, want %d: %+v", len(got), status.MaxTroubles, got)
 		}
+		expect.Equal(t, "newest errors", []string{got[0].Err, got[1].Err, got[2].Err}, []string{"error e20", "error e24", "error e23"})
 	})
 }
 

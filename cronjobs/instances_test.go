@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Two instances alternate: each slot is run exactly once.
@@ -27,9 +28,13 @@ func TestChangeOfTheActiveInstance(t *testing.T) {
 		if s := one.of("c"); !s.Here || s.Active != "a" {
 			t.Errorf("a says here=%t, active=%q", s.Here, s.Active)
 		}
-		if s := two.of("c"); s.Here || s.Active != "a" || s.Jobs[0].Last == nil || s.Jobs[0].Last.Instance != "a" {
-			t.Errorf("b says here=%t, active=%q, last %+v", s.Here, s.Active, s.Jobs[0].Last)
+		standby := two.of("c")
+		expect.Equal(t, "b runs the jobs", standby.Here, false)
+		expect.Equal(t, "active instance according to b", standby.Active, "a")
+		if standby.Jobs[0].Last == nil {
+			w.t.Fatalf("b shows no last run, want the run of a")
 		}
+		expect.Equal(t, "instance of the last run according to b", standby.Jobs[0].Last.Instance, "a")
 		b.give("b")
 		w.until("11:10:00")
 		b.give("")

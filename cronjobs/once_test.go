@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A CronJob runs the slots of the schedule, even if it starts some seconds late.
@@ -56,8 +57,11 @@ func TestOnceWithinTheSameSecond(t *testing.T) {
 		var runs []string
 		for i, a := range w.acts {
 			runs = append(runs, fmt.Sprintf("%s for %s", a.from.UTC().Format("05.0"), a.run.Slot.Format("05")))
-			if a.from.Before(a.run.Slot) || i > 0 && !a.run.Slot.After(w.acts[i-1].to) {
-				t.Errorf("the slot %s of a run from %s on, after %s", a.run.Slot, a.from, w.acts[max(0, i-1)].to)
+			if a.from.Before(a.run.Slot) {
+				t.Errorf("the run began at %s, want no earlier than its slot %s", a.from, a.run.Slot)
+			}
+			if i > 0 && !a.run.Slot.After(w.acts[i-1].to) {
+				t.Errorf("got the slot %s, want one after the previous run ended at %s", a.run.Slot, w.acts[i-1].to)
 			}
 		}
 		w.same("runs", runs, []string{"07.2 for 00", "09.0 for 09", "11.0 for 11", "13.0 for 13"})
@@ -138,9 +142,10 @@ func TestOnceInterruptedWhileWaiting(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		if _, err := n.Once(ctx, "c", jobname.Verify); !errors.Is(err, errInterrupted) || len(w.acts) != 1 || len(w.kept) != 1 {
-			t.Errorf("Once: %v, tries %q", err, w.tries(jobname.Verify))
-		}
+		_, err := n.Once(ctx, "c", jobname.Verify)
+		expect.ErrorIs(t, err, errInterrupted)
+		expect.Equal(t, "number of tries", len(w.acts), 1)
+		expect.Equal(t, "number of records", len(w.kept), 1)
 	})
 }
 
@@ -154,9 +159,10 @@ func TestOnceFails(t *testing.T) {
 		job.Deadline = time.Minute
 		n := w.node("job", named("c", job))
 		r, err := n.Once(context.Background(), "c", jobname.Verify)
-		if err == nil || err.Error() != "refused" || fail.Hint(err) != "is it running?" || r.Attempts != 3 || r.Error != "refused" {
-			t.Errorf("Once: %+v, %v", r, err)
-		}
+		expect.Equal(t, "error", fmt.Sprint(err), "refused")
+		expect.Equal(t, "hint", fail.Hint(err), "is it running?")
+		expect.Equal(t, "attempts", r.Attempts, 3)
+		expect.Equal(t, "error of the record", r.Error, "refused")
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by job, 3 tries, other: refused"})
 		w.same("told", w.told(), []string{"09:00:37 job failure: c: verify failed: refused"})
 	})
@@ -317,9 +323,9 @@ func TestOnceWithAMissingFile(t *testing.T) {
 		w.ballot("c").fails(fail.WithHint(fail.Usagef("open ca.crt: no such file"), "mount it"))
 		begin := time.Now()
 		_, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot)
-		if !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "mount it" || err.Error() != "run snapshot of cluster c: open ca.crt: no such file" {
-			t.Errorf("Once: %v", err)
-		}
+		expect.ErrorIs(t, err, fail.ErrUsage)
+		expect.Equal(t, "error", fmt.Sprint(err), "run snapshot of cluster c: open ca.crt: no such file")
+		expect.Equal(t, "hint", fail.Hint(err), "mount it")
 		if waited := time.Since(begin); waited > 2*time.Second {
 			t.Errorf("it has waited for %s", waited)
 		}
@@ -378,9 +384,10 @@ func TestOnceBesideADaemon(t *testing.T) {
 		n := w.node("job", named("c", w.job(jobname.Prune, "0 * * * *")))
 		begin := time.Now()
 		_, err := n.Once(context.Background(), "c", jobname.Prune)
-		isRefused := err != nil && err.Error() == "run prune of cluster c: a is active: the active daemon runs this job itself"
-		if !isRefused || fail.Hint(err) != "while that daemon is active, "+status.ByHand(jobname.Prune) || time.Since(begin) > 0 {
-			t.Errorf("Once: %v, hint %q, after %s", err, fail.Hint(err), time.Since(begin))
+		expect.Equal(t, "error", fmt.Sprint(err), "run prune of cluster c: a is active: the active daemon runs this job itself")
+		expect.Equal(t, "hint", fail.Hint(err), "while that daemon is active, "+status.ByHand(jobname.Prune))
+		if took := time.Since(begin); took > 0 {
+			t.Errorf("Once refused after %s, want no wait", took)
 		}
 		b.give("b/once")
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -423,9 +430,8 @@ func TestOnceRefuses(t *testing.T) {
 			{"c", jobname.Prune, "cannot read the history of the prune job: store is down", down},
 		} {
 			_, err := n.Once(context.Background(), test.cluster, test.job)
-			if err == nil || err.Error() != test.want || !errors.Is(err, test.kind) {
-				t.Errorf("Once(%s, %s): %v, want %s", test.cluster, test.job, err, test.want)
-			}
+			expect.Equal(t, fmt.Sprintf("error of Once(%s, %s)", test.cluster, test.job), fmt.Sprint(err), test.want)
+			expect.ErrorIs(t, err, test.kind)
 		}
 		if _, err := n.Once(context.Background(), "c", jobname.Snapshot); err != nil {
 			t.Error(err)

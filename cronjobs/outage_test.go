@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // leaderless sets the times of the day at which the member on this host has no leader.
@@ -59,12 +60,17 @@ func TestOutage(t *testing.T) {
 		}
 		w.until("09:01:01")
 		s := n.of("c")
-		if s.Emergency == nil || s.Emergency.Backup != "e1" || s.Emergency.Member != "m1" || s.Emergency.Since.UTC().Format(time.TimeOnly) != "09:00:00" {
-			t.Errorf("emergency: %+v", s.Emergency)
+		if s.Emergency == nil {
+			w.t.Fatalf("got no emergency after a minute, want one")
 		}
-		if len(s.Troubles) != 2 || s.Troubles[0].Err != "quorum is lost; m1 was backed up as e1" || s.Troubles[0].What != "emergency" {
-			t.Errorf("troubles: %+v", s.Troubles)
+		expect.Equal(t, "emergency backup", s.Emergency.Backup, "e1")
+		expect.Equal(t, "saved member", s.Emergency.Member, "m1")
+		expect.Equal(t, "start of the emergency", s.Emergency.Since.UTC().Format(time.TimeOnly), "09:00:00")
+		if len(s.Troubles) != 2 {
+			w.t.Fatalf("got %d troubles, want 2: %+v", len(s.Troubles), s.Troubles)
 		}
+		expect.Equal(t, "error of the first trouble", s.Troubles[0].Err, "quorum is lost; m1 was backed up as e1")
+		expect.Equal(t, "subject of the first trouble", s.Troubles[0].What, "emergency")
 		w.until("11:29:59")
 		if s := n.of("c"); s.Emergency == nil || s.Quorum {
 			t.Errorf("during the outage: quorum %t, emergency %+v", s.Quorum, s.Emergency)
@@ -226,9 +232,12 @@ func TestReloadDuringOutage(t *testing.T) {
 		if err := n.configure(func(f *config.File) { f.SpoolDir = "/elsewhere" }); err != nil {
 			t.Fatal(err)
 		}
-		if e := n.of("c").Emergency; e == nil || e.Backup != "e1" || e.Since.UTC().Format(time.TimeOnly) != "09:00:00" {
-			t.Errorf("emergency: %+v", e)
+		e := n.of("c").Emergency
+		if e == nil {
+			w.t.Fatalf("got no emergency after the reload, want the earlier one")
 		}
+		expect.Equal(t, "emergency backup", e.Backup, "e1")
+		expect.Equal(t, "start of the emergency", e.Since.UTC().Format(time.TimeOnly), "09:00:00")
 		w.until("10:00:00")
 		n.stop()
 		w.same("backups", w.saved(), []string{"09:01:00"})

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -139,9 +141,14 @@ func TestDueLeavesNoSlotOut(t *testing.T) {
 			want = next
 			missed++
 		}
-		if !got.slot.Equal(want) || got.missed != missed || !got.at.Equal(want.Add(jitter)) {
-			t.Fatalf("seed %d, %s in %s, jitter %s, last %s until %s passed=%t, now %s:\n got %s, %d missed\nwant %s, %d missed", seed, job.Spec, zone, jitter,
-				last.Slot, last.Finished, last.Passed, now, got.slot, got.missed, want, missed)
+		type outcome struct {
+			slot, at time.Time
+			missed   int
+		}
+		planned, wanted := outcome{got.slot, got.at, got.missed}, outcome{want, want.Add(jitter), missed}
+		if diff := cmp.Diff(wanted, planned, cmp.AllowUnexported(outcome{})); diff != "" {
+			t.Fatalf("seed %d, %s in %s, jitter %s, last %s until %s passed=%t, now %s (-want +got):\n%s",
+				seed, job.Spec, zone, jitter, last.Slot, last.Finished, last.Passed, now, diff)
 		}
 	}
 }

@@ -120,7 +120,12 @@ func (c *chaos) outlasted(a *act, at time.Time) bool {
 func (c *chaos) judgeSteps(who map[begun]string) {
 	for i, a := range c.steps {
 		for _, b := range c.steps[i+1:] {
-			if one, other := who[a.begun], who[b.begun]; one != "" && other != "" && one != other && a.asked.Before(b.made) && b.asked.Before(a.made) {
+			one, other := who[a.begun], who[b.begun]
+			if one == "" || other == "" {
+				continue
+			}
+			overlap := a.asked.Before(b.made) && b.asked.Before(a.made)
+			if one != other && overlap {
 				c.t.Errorf("%s: %s makes a step of %s at %s, and %s one of %s at %s", a.cluster, one, a.job, a.asked, other, b.job, b.asked)
 			}
 		}

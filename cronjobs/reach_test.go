@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // What an instance reaches.
@@ -145,8 +146,11 @@ func TestFailedChecksOfAFleetAddLittleLoad(t *testing.T) {
 			count := checks.Swap(0)
 			total, peak = total+count, max(peak, count)
 		}
-		if total < 400 || total > 470 || peak > 20 {
-			t.Errorf("%d checks in a minute, up to %d in a second; a healthy fleet has 400", total, peak)
+		if total < 400 || total > 470 {
+			t.Errorf("got %d checks in a minute, want 400 (as in a healthy fleet) to 470", total)
+		}
+		if peak > 20 {
+			t.Errorf("got up to %d checks in a second, want at most 20", peak)
 		}
 	})
 }
@@ -176,8 +180,12 @@ func TestBackupsFinishUnderOverload(t *testing.T) {
 				handovers, wasFirst = handovers+1, !wasFirst
 			}
 		}
-		if finished.Load() < 8 || interrupted.Load() > 0 || handovers > 3 {
-			t.Errorf("in 45 minutes: %d backups, %d interrupted, %d handovers", finished.Load(), interrupted.Load(), handovers)
+		if got := finished.Load(); got < 8 {
+			t.Errorf("got %d backups in 45 minutes, want at least 8", got)
+		}
+		expect.Equal(t, "interrupted backups", interrupted.Load(), 0)
+		if handovers > 3 {
+			t.Errorf("got %d handovers in 45 minutes, want at most 3", handovers)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 type probing struct {
@@ -66,9 +67,11 @@ func TestAFailureEndsWithItsCause(t *testing.T) {
 			defer n.stop()
 			w.until("04:32:30")
 			job := n.of("c").Jobs[0]
-			if job.Last == nil || job.Last.Passed != c.passes || job.Next.UTC().Format(time.DateTime) != "2026-03-11 04:00:00" {
-				t.Errorf("%s: the last run is %+v, the next one at %s", name, job.Last, job.Next)
+			if job.Last == nil {
+				w.t.Fatalf("%s: got no last run, want one", name)
 			}
+			expect.Equal(t, name+": last run passed", job.Last.Passed, c.passes)
+			expect.Equal(t, name+": next slot", job.Next.UTC().Format(time.DateTime), "2026-03-11 04:00:00")
 		})
 	}
 }

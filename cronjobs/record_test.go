@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // found adds a backup without a record: its instance was killed before it wrote one.
@@ -222,8 +223,10 @@ func TestRecount(t *testing.T) {
 			if n := unreportedMisses(j.last); n > 0 {
 				told = append(told, fmt.Sprintf("found %d", n))
 			}
-			if got := strings.Join(told, ", "); got != test.want || found != nil && found.Missed != test.missed {
-				t.Errorf("%s waits, %s was found with %d: %s, want %s", test.waiting, test.found, test.missed, got, test.want)
+			when := fmt.Sprintf("%s waits, %s was found with %d", test.waiting, test.found, test.missed)
+			expect.Equal(t, when, strings.Join(told, ", "), test.want)
+			if found != nil {
+				expect.Equal(t, when+": missed slots of the found record", found.Missed, test.missed)
 			}
 		}
 	})
@@ -311,8 +314,11 @@ func TestRecordOfAnAudit(t *testing.T) {
 		w.until("13:30:00")
 		n.stop()
 		w.same("records", w.records(jobname.Audit), []string{"10T13:00 by a, other: nothing is left"})
-		if r := w.newest["c/audit"]; r.Attempts != 1 || r.Audit == nil || r.Audit.Summary != "one node" {
-			t.Errorf("the record is %+v", r)
+		r := w.newest["c/audit"]
+		expect.Equal(t, "attempts", r.Attempts, 1)
+		if r.Audit == nil {
+			w.t.Fatalf("got a record without an audit, want one with it: %+v", r)
 		}
+		expect.Equal(t, "summary of the audit", r.Audit.Summary, "one node")
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A new configuration adds, changes and removes clusters, and does not disturb the others.
@@ -44,12 +45,12 @@ func TestReload(t *testing.T) {
 			t.Errorf("it was done at %s", clock)
 		}
 		synctest.Wait()
-		if want := []string{"stays", "changes", "goes", "comes", "changes"}; len(w.opened) != 5 ||
-			w.opened[3] != want[3] || w.opened[4] != want[4] {
-			t.Errorf("opened: %q", w.opened)
+		if len(w.opened) != 5 {
+			w.t.Fatalf("got %d opened workers, want 5: %+v", len(w.opened), w.opened)
 		}
-		if w.open["goes"] != 0 || w.open["changes"] != 1 || w.open["stays"] != 1 || w.open["comes"] != 1 {
-			t.Errorf("open workers: %v", w.open)
+		expect.Equal(t, "workers that the reload opened", w.opened[3:], []string{"comes", "changes"})
+		for cluster, want := range map[string]int{"goes": 0, "changes": 1, "stays": 1, "comes": 1} {
+			expect.Equal(t, "open workers of "+cluster, w.open[cluster], want)
 		}
 		w.until("09:40:00")
 		n.stop()
@@ -90,8 +91,11 @@ func TestReloadKeepsWhatIsKnown(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if c := n.of("c"); c.Err != "no key" || len(c.Troubles) != 2 || c.Jobs[0].Last == nil {
-			t.Errorf("shown as %+v", c)
+		shown := n.of("c")
+		expect.Equal(t, "error", shown.Err, "no key")
+		expect.Equal(t, "number of troubles", len(shown.Troubles), 2)
+		if shown.Jobs[0].Last == nil {
+			t.Errorf("got no last run, want the one from before the reload: %+v", shown)
 		}
 		known := []status.Store{{Name: "comes"}, {Name: "local"}, {Name: "s3", URL: "s3://etcd", Read: read, Backups: []status.Backup{{ID: "b1"}}}}
 		if c := n.of("c"); c.ID != "c1" || c.Observed.IsZero() {
@@ -185,9 +189,10 @@ func TestWrongReload(t *testing.T) {
 		if err := n.Reload(); err == nil || err.Error() != "etcdha.yaml:3: no such key" {
 			t.Errorf("Reload: %v", err)
 		}
-		if c := n.Fleet().Config; c.Err != "etcdha.yaml:3: no such key" || !c.Loaded.Equal(loaded) || c.File != "etcdha.yaml" {
-			t.Errorf("it is shown as %+v", c)
-		}
+		shown := n.Fleet().Config
+		expect.Equal(t, "error of the configuration", shown.Err, "etcdha.yaml:3: no such key")
+		expect.Equal(t, "time of the last load", shown.Loaded, loaded)
+		expect.Equal(t, "configuration file", shown.File, "etcdha.yaml")
 		w.until("10:30:00")
 		n.err = nil
 		if err := n.Reload(); err != nil {
@@ -219,9 +224,8 @@ func TestReloadRejectsUnusableFiles(t *testing.T) {
 			f.Clusters[0] = named("sound", w.job(jobname.Verify, "30 * * * *"))
 			f.Clusters[0].Line = 7
 		})
-		if err == nil || err.Error() != "etcdha.yaml:7: cluster sound: open ca.crt: no such file; mount it" || !errors.Is(err, fail.ErrUsage) {
-			t.Errorf("Reload: %v", err)
-		}
+		expect.Equal(t, "error", fmt.Sprint(err), "etcdha.yaml:7: cluster sound: open ca.crt: no such file; mount it")
+		expect.ErrorIs(t, err, fail.ErrUsage)
 		if c := n.Fleet().Config; c.Err != err.Error() {
 			t.Errorf("it is shown as %+v", c)
 		}
@@ -241,9 +245,9 @@ func TestReloadBeforeTheStart(t *testing.T) {
 		err := n.configure(func(f *config.File) {
 			f.Clusters = []config.Cluster{named("changes", w.job(jobname.Prune, "0 * * * *"))}
 		})
-		if err != nil || len(w.opened) != 0 || names(n) != "changes" {
-			t.Errorf("Reload: %v, opened %q, clusters %s", err, w.opened, names(n))
-		}
+		expect.ErrorIs(t, err, nil)
+		expect.Equal(t, "opened workers", w.opened, nil)
+		expect.Equal(t, "clusters", names(n), "changes")
 		n.run()
 		w.until("09:00:10")
 		n.stop()
@@ -282,12 +286,16 @@ func TestOpenFails(t *testing.T) {
 		backups := w.job(jobname.Snapshot, "0 * * * *")
 		n := w.start("a", stored(named("broken", job, backups), "s3"), named("c", job))
 		w.until("09:00:00")
-		if s := n.of("broken"); s.Err != "open ca.crt: no such file" || s.Hint != "mount it" || len(s.Troubles) != 1 || len(s.Jobs) != 2 {
-			t.Errorf("shown as %+v", s)
+		broken := n.of("broken")
+		expect.Equal(t, "error", broken.Err, "open ca.crt: no such file")
+		expect.Equal(t, "hint", broken.Hint, "mount it")
+		expect.Equal(t, "number of troubles", len(broken.Troubles), 1)
+		expect.Equal(t, "number of jobs", len(broken.Jobs), 2)
+		if len(broken.Stores) != 1 {
+			w.t.Fatalf("got %d stores, want 1: %+v", len(broken.Stores), broken.Stores)
 		}
-		if s := n.of("broken"); len(s.Stores) != 1 || s.BackupOverdue(&s.Stores[0], time.Now()) || !s.BackupOverdue(&s.Stores[0], time.Now().Add(status.Stale)) {
-			t.Errorf("its stores are shown as %+v", s.Stores)
-		}
+		expect.Equal(t, "backup is overdue now", broken.BackupOverdue(&broken.Stores[0], time.Now()), false)
+		expect.Equal(t, "backup is overdue later", broken.BackupOverdue(&broken.Stores[0], time.Now().Add(status.Stale)), true)
 		if len(w.records(jobname.Verify)) != 1 {
 			t.Error("the other cluster does not run")
 		}
@@ -334,9 +342,9 @@ func TestEndDuringReload(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		if len(w.opened) != 2 || w.open["c"] != 0 || w.open["d"] != 0 {
-			t.Errorf("opened %q, open %v", w.opened, w.open)
-		}
+		expect.Equal(t, "number of opened workers", len(w.opened), 2)
+		expect.Equal(t, "open workers of c", w.open["c"], 0)
+		expect.Equal(t, "open workers of d", w.open["d"], 0)
 	})
 }
 
@@ -367,9 +375,9 @@ func TestUnlined(t *testing.T) {
 		}
 	}
 	walk(reflect.ValueOf(bare))
-	if lines != 2 || bare.Name != "c" || bare.Jobs[0].Name != jobname.Prune {
-		t.Errorf("%d lines in %+v", lines, bare)
-	}
+	expect.Equal(t, "line fields", lines, 2)
+	expect.Equal(t, "cluster name", bare.Name, "c")
+	expect.Equal(t, "job name", bare.Jobs[0].Name, jobname.Prune)
 	if full.Jobs[0].Line != 2 {
 		t.Error("the cluster itself was changed")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A failed run is repeated until it succeeds.
@@ -24,21 +25,28 @@ func TestRetry(t *testing.T) {
 		}
 		n := w.start("a", named("c", w.job(jobname.Verify, "0 * * * *")))
 		w.until("09:01:00")
-		if j := n.of("c").Jobs[0]; j.Attempt != 3 || j.Running.UTC().Format(time.TimeOnly) != "09:00:00" || j.Next.Hour() != 10 {
-			t.Errorf("while it is tried: %+v", j)
+		running := n.of("c").Jobs[0]
+		expect.Equal(t, "attempt", running.Attempt, 3)
+		expect.Equal(t, "running since", running.Running.UTC().Format(time.TimeOnly), "09:00:00")
+		expect.Equal(t, "hour of the next slot", running.Next.Hour(), 10)
+		troubles := n.of("c").Troubles
+		if len(troubles) != 1 {
+			w.t.Fatalf("got %d troubles, want 1: %+v", len(troubles), troubles)
 		}
-		if trouble := n.of("c").Troubles; len(trouble) != 1 || trouble[0].Err != "no route to host" || trouble[0].What != "verify" {
-			t.Errorf("troubles: %+v", trouble)
-		}
+		expect.Equal(t, "error of the trouble", troubles[0].Err, "no route to host")
+		expect.Equal(t, "subject of the trouble", troubles[0].What, "verify")
 		w.until("09:59:00")
 		n.stop()
 		w.same("tries", w.tries(jobname.Verify), []string{"09:00:00 for 09:00 by a", "09:00:10 for 09:00 by a", "09:00:30 for 09:00 by a",
 			"09:01:10 for 09:00 by a", "09:02:30 for 09:00 by a"})
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a, 5 tries"})
-		if r := w.kept[0]; r.Summary != "saved" || r.Format != 1 || r.Cluster != "c" || r.Etcdha != "v1" ||
-			r.Started.Format(time.TimeOnly) != "09:00:00" || r.Finished.Format(time.TimeOnly) != "09:02:30" {
-			t.Errorf("record: %+v", r)
-		}
+		r := w.kept[0]
+		expect.Equal(t, "summary", r.Summary, "saved")
+		expect.Equal(t, "format", r.Format, 1)
+		expect.Equal(t, "cluster", r.Cluster, "c")
+		expect.Equal(t, "version", r.Etcdha, "v1")
+		expect.Equal(t, "start", r.Started.Format(time.TimeOnly), "09:00:00")
+		expect.Equal(t, "end", r.Finished.Format(time.TimeOnly), "09:02:30")
 		if len(w.told()) != 0 {
 			t.Errorf("events for a slot that succeeded in the end: %q", w.told())
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // A new cluster gets its first backup at once. All other jobs start with their next slot.
@@ -50,9 +51,13 @@ func TestRestoredCluster(t *testing.T) {
 		w.until("18:10:00")
 		n.stop()
 		got := w.tries(jobname.Snapshot)[1:]
-		if len(got) != 2 || got[0] < "12:10:00" || got[0] > "12:11:00 for 12:11 by a" || got[1] != "18:00:00 for 18:00 by a" {
-			t.Errorf("tries: %q", got)
+		if len(got) != 2 {
+			w.t.Fatalf("got %d later tries, want 2: %+v", len(got), got)
 		}
+		if got[0] < "12:10:00" || got[0] > "12:11:00 for 12:11 by a" {
+			t.Errorf("got the try %q, want one from 12:10 to 12:11", got[0])
+		}
+		expect.Equal(t, "last try", got[1], "18:00:00 for 18:00 by a")
 	})
 }
 
