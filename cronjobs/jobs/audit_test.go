@@ -25,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -85,10 +86,13 @@ func TestAudit(t *testing.T) {
 		return w.worker().Do(t.Context(), cronjobs.Run{Job: jobname.Audit, Slot: w.slot(), Audited: func(a *status.Audit) { seen = a }})
 	}
 	_, err := run()
-	if !errors.Is(err, fail.ErrFindings) || !strings.HasPrefix(err.Error(),
-		"etcd has only one voter. If it fails, the cluster stops (and ") || !strings.Contains(fail.Hint(err), "etcdha member add") {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
+	if !errors.Is(err, fail.ErrFindings) {
+		t.Fatalf("got the error %v, want %v", err, fail.ErrFindings)
 	}
+	if want := "etcd has only one voter. If it fails, the cluster stops (and "; !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("got the error %q, want the prefix %q", err, want)
+	}
+	expect.Contains(t, fail.Hint(err), "etcdha member add")
 	verdicts := make(map[string]string)
 	for _, r := range seen.Results {
 		verdicts[r.ID] = r.Verdict
@@ -116,8 +120,10 @@ func TestAudit(t *testing.T) {
 	}
 
 	summary, err := run()
-	if err != nil || !strings.Contains(summary, " checks passed, ") || !strings.HasSuffix(summary, " skipped") {
-		t.Errorf("with accepted findings: %q, %v", summary, err)
+	expect.ErrorIs(t, err, nil)
+	expect.Contains(t, summary, " checks passed, ")
+	if !strings.HasSuffix(summary, " skipped") {
+		t.Errorf("got the summary %q, want it to end with the number of skipped checks", summary)
 	}
 	if i := slices.IndexFunc(seen.Results, func(r status.AuditResult) bool { return r.ID == "etcd-quorum" }); seen.Results[i].Note != "a test" {
 		t.Errorf("skipped: %+v", seen.Results[i])

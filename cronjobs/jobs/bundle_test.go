@@ -80,8 +80,15 @@ func TestABundleChangesOnlyTheRequests(t *testing.T) {
 	w.save(24)
 	w.remove(w.keys("/jobs/bundle/")[0])
 	w.mustDo(jobname.Verify, w.slot())
-	if s, requests := w.seeAnew(); len(s.Backups) != 24 || s.Backups[0].Rung != status.Verified || requests != 3+2+2*alwaysRead {
-		t.Fatalf("%d requests for %+v", requests, s)
+	s, requests := w.seeAnew()
+	if len(s.Backups) != 24 {
+		t.Fatalf("got %d backups, want 24: %+v", len(s.Backups), s.Backups)
+	}
+	if got := s.Backups[0].Rung; got != status.Verified {
+		t.Fatalf("got the rung %v, want %v", got, status.Verified)
+	}
+	if want := 3 + 2 + 2*alwaysRead; requests != want {
+		t.Fatalf("got %d requests, want %d", requests, want)
 	}
 	key := w.keys("/jobs/bundle/")[0]
 	stored, err := w.openStore("s3").Store.Open(t.Context(), strings.TrimPrefix(key, "etcd/"))

@@ -2,7 +2,7 @@ package jobs
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -95,12 +96,13 @@ func TestStoreHangsDuringSave(t *testing.T) {
 	for i := range 3 { // the first worker makes the call that hangs; the others are as after a reload
 		slot := w.slot()
 		summary, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, nil))
-		namesOnlyHung := err != nil && strings.Contains(err.Error(), "store hung: ") && !strings.Contains(err.Error(), "store sound")
-		isExplained := namesOnlyHung && strings.Contains(err.Error(),
-			"an earlier request has been hanging since ") && strings.Contains(fail.Hint(err), "mount")
-		if !isExplained || kindOf(err) != status.KindStore {
-			t.Errorf("slot %d: %v (hint %q)", i, err, fail.Hint(err))
+		if err == nil {
+			t.Fatalf("slot %d: got no error, want one for the hanging store", i)
 		}
+		expect.Contains(t, err, "store hung: ", "an earlier request has been hanging since ")
+		expect.Omits(t, err, "store sound")
+		expect.Contains(t, fail.Hint(err), "mount")
+		expect.Equal(t, fmt.Sprintf("slot %d: kind of the error", i), kindOf(err), status.KindStore)
 		if !strings.Contains(summary, "in sound,") {
 			t.Errorf("summary %q", summary)
 		}
@@ -148,10 +150,9 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 		cancel()
 	}()
 	summary, err := w.worker().Do(ctx, runOf(jobname.Snapshot, w.slot(), nil))
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(),
-		"store hung: store unavailable: an earlier request has been hanging since ") || strings.Contains(err.Error(), "store sound") {
-		t.Errorf("%v", err)
-	}
+	expect.ErrorIs(t, err, context.Canceled)
+	expect.Contains(t, err, "store hung: store unavailable: an earlier request has been hanging since ")
+	expect.Omits(t, err, "store sound")
 	if !strings.Contains(summary, "in sound,") {
 		t.Errorf("summary %q", summary)
 	}

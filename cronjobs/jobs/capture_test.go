@@ -21,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
@@ -102,15 +103,28 @@ func TestCapture(t *testing.T) {
 	}
 	session()
 	seen := session()
-	if s3, local := w.backups("s3"), w.backups("local"); len(s3) != 1 || len(local) != 1 || s3[0].Cluster.Lineage != local[0].Cluster.Lineage {
-		t.Fatalf("backups %+v and %+v", s3, local)
+	s3, local := w.backups("s3"), w.backups("local")
+	if len(s3) != 1 {
+		t.Fatalf("got %d backups in s3, want 1: %+v", len(s3), s3)
+	}
+	if len(local) != 1 {
+		t.Fatalf("got %d backups in local, want 1: %+v", len(local), local)
+	}
+	if got, want := local[0].Cluster.Lineage, s3[0].Cluster.Lineage; got != want {
+		t.Fatalf("got the lineage %s in local, want %s as in s3", got, want)
 	}
 	first := seen[0]
-	logComplete := len(first.Log.Holes) == 0 && !first.Log.Behind()
+	expect.Equal(t, "holes after two captures", first.Log.Holes, nil)
+	expect.Equal(t, "log is behind", first.Log.Behind(), false)
+	if len(first.History) != 1 {
+		t.Fatalf("got %d periods of history, want 1: %+v", len(first.History), first.History)
+	}
 	// A segment can have a write from after the moment up to which it is known to be complete.
-	historyCoversLog := len(first.History) == 1 && !first.History[0].Until.Before(first.Log.Until)
-	if !logComplete || !historyCoversLog || !first.Log.Until.After(first.Backups[0].Finished) {
-		t.Errorf("after two captures: %+v", first)
+	if until := first.History[0].Until; until.Before(first.Log.Until) {
+		t.Errorf("the history ends at %v, want it to cover the log until %v", until, first.Log.Until)
+	}
+	if finished := first.Backups[0].Finished; !first.Log.Until.After(finished) {
+		t.Errorf("the log ends at %v, want it to end after the backup at %v", first.Log.Until, finished)
 	}
 	if s := seen[2]; !s.Log.Read.IsZero() || len(s.Backups) != 0 {
 		t.Errorf("a store without capture: %+v", s)
@@ -119,9 +133,15 @@ func TestCapture(t *testing.T) {
 	w.compact()
 	w.advance(30 * time.Minute)
 	s := session()[1]
-	if len(s.Backups) != 2 || len(s.History) != 2 || len(s.Log.Holes) != 1 || s.Log.Holes[0].Length() < 29*time.Minute || !s.Log.Since.Equal(s.Log.Holes[0].Until) {
-		t.Errorf("after a compaction: %+v", s)
+	expect.Equal(t, "backups after a compaction", len(s.Backups), 2)
+	expect.Equal(t, "periods of history after a compaction", len(s.History), 2)
+	if len(s.Log.Holes) != 1 {
+		t.Fatalf("got %d holes after a compaction, want 1: %+v", len(s.Log.Holes), s.Log.Holes)
 	}
+	if got := s.Log.Holes[0].Length(); got < 29*time.Minute {
+		t.Errorf("got a hole of %v, want at least 29 minutes", got)
+	}
+	expect.Equal(t, "start of the log after the hole", s.Log.Since, s.Log.Holes[0].Until)
 	if summary := w.mustDo(jobname.Prune, w.slot()); strings.Contains(summary, "changes") {
 		t.Errorf("within the hour: %s", summary)
 	}
@@ -130,12 +150,15 @@ func TestCapture(t *testing.T) {
 	session()
 	w.save(1)
 	summary, err := worker.Do(t.Context(), cronjobs.Run{Job: jobname.Prune})
-	if err != nil || !strings.HasPrefix(summary, "s3: 1 backup removed, 2 left, changes of revisions 5") || strings.Contains(summary, "leftover") {
-		t.Errorf("after the hour: %s, %v", summary, err)
+	expect.ErrorIs(t, err, nil)
+	if want := "s3: 1 backup removed, 2 left, changes of revisions 5"; !strings.HasPrefix(summary, want) {
+		t.Errorf("got the summary %q, want the prefix %q", summary, want)
 	}
-	if s := worker.Observe(t.Context()).Stores[1]; len(s.Log.Holes) != 0 || len(s.History) != 1 || s.Log.Damage != "" {
-		t.Errorf("after the prune: %+v", s)
-	}
+	expect.Omits(t, summary, "leftover")
+	pruned := worker.Observe(t.Context()).Stores[1]
+	expect.Equal(t, "holes after the prune", pruned.Log.Holes, nil)
+	expect.Equal(t, "periods of history after the prune", len(pruned.History), 1)
+	expect.Equal(t, "damage after the prune", pruned.Log.Damage, "")
 }
 
 // A backup for a cluster whose history went back begins a lineage, with the same name in each store. No backup is taken if one
@@ -153,9 +176,16 @@ func TestBackupsOfACapture(t *testing.T) {
 		}
 	}
 	s3, local := w.backups("s3"), w.backups("local")
-	if len(s3) != 2 || len(local) != 2 || s3[1].Cluster.Lineage == s3[0].Cluster.Lineage || s3[1].Cluster.Lineage != local[1].Cluster.Lineage {
-		t.Errorf("backups %+v and %+v", s3, local)
+	if len(s3) != 2 {
+		t.Fatalf("got %d backups in s3, want 2: %+v", len(s3), s3)
 	}
+	if len(local) != 2 {
+		t.Fatalf("got %d backups in local, want 2: %+v", len(local), local)
+	}
+	if s3[1].Cluster.Lineage == s3[0].Cluster.Lineage {
+		t.Errorf("both backups have the lineage %s, want a new one for the second", s3[0].Cluster.Lineage)
+	}
+	expect.Equal(t, "new lineage in local", local[1].Cluster.Lineage, s3[1].Cluster.Lineage)
 }
 
 // A store that hangs delays neither the capture into another one, nor the end.
@@ -286,9 +316,10 @@ func TestObserveUnreadableLog(t *testing.T) {
 		}
 		return nil
 	}})
-	if s := w.worker().Observe(t.Context()).Stores[0]; s.Err != "" || len(s.Backups) != 1 || s.Log.Err != "store unavailable" {
-		t.Errorf("%+v", s)
-	}
+	s := w.worker().Observe(t.Context()).Stores[0]
+	expect.Equal(t, "error of the store", s.Err, "")
+	expect.Equal(t, "number of backups", len(s.Backups), 1)
+	expect.Equal(t, "error of the log", s.Log.Err, "store unavailable")
 }
 
 // The job verify finds a changed byte in the log, which no listing shows.
@@ -303,9 +334,12 @@ func TestVerifyReadsTheLog(t *testing.T) {
 	w.must(err)
 	segment[len(segment)-1] ^= 1
 	w.must(os.WriteFile(name, segment, 0o600))
-	if _, err := w.do(jobname.Verify, w.slot()); !errors.Is(err, fail.ErrVerification) || kindOf(err) != status.KindChanges || !strings.Contains(err.Error(), "/log/000000000001 in ") {
-		t.Errorf("error %v", err)
+	_, err = w.do(jobname.Verify, w.slot())
+	if !errors.Is(err, fail.ErrVerification) {
+		t.Fatalf("got the error %v, want %v", err, fail.ErrVerification)
 	}
+	expect.Equal(t, "kind of the error", kindOf(err), status.KindChanges)
+	expect.Contains(t, err, "/log/000000000001 in ")
 }
 
 // A store that is kept for long follows a directory that is mounted anew, unless that has lost the backups.

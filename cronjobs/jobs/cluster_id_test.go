@@ -56,8 +56,12 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 	refused := func(when, want string) {
 		t.Helper()
 		id, err := w.worker().SaveEmergency(t.Context())
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasSuffix(fail.Hint(err), "snapshot save FILE --emergency --endpoints="+w.config.Local) {
-			t.Errorf("%s: backup %q, error %v, hint %q", when, id, err, fail.Hint(err))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got the backup %q and the error %v, want an error with %q", when, id, err, want)
+		}
+		command := "snapshot save FILE --emergency --endpoints=" + w.config.Local
+		if hint := fail.Hint(err); !strings.HasSuffix(hint, command) {
+			t.Errorf("%s: got the hint %q, want the suffix %q", when, hint, command)
 		}
 	}
 	refused("while the endpoint answers", w.config.Local+" belongs to another cluster, ")

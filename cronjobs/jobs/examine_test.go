@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -53,9 +54,15 @@ func TestSamplesTakeTurns(t *testing.T) {
 	}
 	for _, b := range w.backups("local")[1:3] {
 		r, err := w.openStore("local").LatestReport(t.Context(), b, snapshot.ReportVerification)
-		if err != nil || !r.Passed || len(r.Checks) != 1 || r.Checks[0].Name != snapshot.RungStored || r.Etcdha != "test" {
-			t.Errorf("report of %s: %+v, %v", b.ID, r, err)
+		if err != nil {
+			t.Fatalf("%s: read report: %v", b.ID, err)
 		}
+		expect.Equal(t, b.ID+": passed", r.Passed, true)
+		if len(r.Checks) != 1 {
+			t.Fatalf("%s: got %d checks, want 1: %+v", b.ID, len(r.Checks), r.Checks)
+		}
+		expect.Equal(t, b.ID+": check", r.Checks[0].Name, snapshot.RungStored)
+		expect.Equal(t, b.ID+": version", r.Etcdha, "test")
 	}
 }
 
@@ -189,8 +196,12 @@ func TestRehearse(t *testing.T) {
 		}
 	}
 	r, err := w.openStore("s3").LatestReport(t.Context(), w.backups("s3")[1], snapshot.ReportRehearsal)
-	if err != nil || !r.Passed || !r.Reached("boot") || !r.Reached("keys") || !r.Reached(snapshot.RungDigest) {
-		t.Errorf("report %+v, %v", r, err)
+	expect.NoError(t, err)
+	expect.Equal(t, "passed", r.Passed, true)
+	for _, stage := range []string{"boot", "keys", snapshot.RungDigest} {
+		if !r.Reached(stage) {
+			t.Errorf("the rehearsal did not reach %s: %+v", stage, r)
+		}
 	}
 	earlier := ids[1] + " was already rehearsed in an earlier attempt"
 	if again := w.mustDo(jobname.Rehearse, slot); again != "s3: "+earlier+"; local: "+earlier {

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -129,9 +130,14 @@ func TestDirectoryHangsOnOpen(t *testing.T) {
 		}
 		for range 3 {
 			open, lost := w.worker().openStores(t.Context())
-			if len(open) != 1 || open[0].name != "sound" || len(lost) != 1 || !errors.Is(lost[0], storage.ErrUnavailable) {
-				t.Errorf("%d open, lost %v", len(open), lost)
+			if len(open) != 1 {
+				t.Fatalf("got %d open stores, want 1; errors: %v", len(open), lost)
 			}
+			expect.Equal(t, "open store", open[0].name, "sound")
+			if len(lost) != 1 {
+				t.Fatalf("got %d errors, want 1: %+v", len(lost), lost)
+			}
+			expect.ErrorIs(t, lost[0], storage.ErrUnavailable)
 		}
 		if n := tries.Load(); n != 1 {
 			t.Errorf("opened %d times", n)
@@ -167,9 +173,9 @@ func TestStoreIsNotMounted(t *testing.T) {
 	}
 	w.must(os.Mkdir(dir, 0o700))
 	s = worker.Observe(t.Context()).Stores[0]
-	if !strings.Contains(s.Err, "it is empty, but had 1 backup") || !strings.Contains(s.Hint, "mounted") || len(s.Backups) != 1 {
-		t.Errorf("empty: %+v", s)
-	}
+	expect.Contains(t, s.Err, "it is empty, but had 1 backup")
+	expect.Contains(t, s.Hint, "mounted")
+	expect.Equal(t, "backups shown for the empty directory", len(s.Backups), 1)
 	w.must(os.Remove(dir))
 	w.must(os.Rename(dir+"-away", dir))
 	if s = worker.Observe(t.Context()).Stores[0]; s.Err != "" {
@@ -216,8 +222,10 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 		return wait.That(len(all) == 2, "%d are known", len(all))
 	})
 	s, all, err := worker.backups(t.Context(), worker.configured[0]) // it would hang if it read the first one again
-	if err != nil || len(all) != 3 || s.Read.IsZero() {
-		t.Errorf("%d known: %+v, %v", len(all), s, err)
+	expect.NoError(t, err)
+	expect.Equal(t, "known backups", len(all), 3)
+	if s.Read.IsZero() {
+		t.Errorf("the store does not say when it was read: %+v", s)
 	}
 }
 
@@ -239,8 +247,10 @@ func TestUnreadableReportKeepsProof(t *testing.T) {
 	w.mustDo(jobname.VerifySample, w.slot()) // a new report, so that the backup is read again
 	down.Store(true)
 	s, all, _ := worker.backups(t.Context(), worker.configured[0])
-	if b := all[0]; b.Rung != status.Verified || !b.Verified.Equal(before.Verified) || s.Err == "" {
-		t.Errorf("%+v of %+v", b.Backup, s)
+	expect.Equal(t, "rung", all[0].Rung, status.Verified)
+	expect.Equal(t, "time of the verification", all[0].Verified, before.Verified)
+	if s.Err == "" {
+		t.Errorf("got a store without an error, want the failed read: %+v", s)
 	}
 }
 
@@ -263,9 +273,8 @@ func TestUnreadableBackupOfTheSlot(t *testing.T) {
 	}
 	down.Store(false)
 	w.mustDo(jobname.Snapshot, slot)
-	if a, b := w.ids("s3"), w.ids("local"); len(a) != 1 || len(b) != 1 || a[0] != b[0] {
-		t.Errorf("in s3 %q, in local %q", a, b)
-	}
+	expect.Equal(t, "backups in s3", len(w.ids("s3")), 1)
+	expect.Equal(t, "backups in local", w.ids("local"), w.ids("s3"))
 }
 
 // An instance that was suspended writes no manifest after its term.

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -39,12 +40,20 @@ func TestFilesOfTheHost(t *testing.T) {
 	slot = w.slot()
 	for range 2 {
 		summary, err := w.do(jobname.Snapshot, slot)
-		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(),
-			"the backup does not include the host files: keep file: open "+ca) || fail.Hint(err) == "" {
-			t.Errorf("error %v, hint %q", err, fail.Hint(err))
+		expect.ErrorIs(t, err, fail.ErrUsage)
+		expect.Contains(t, err, "the backup does not include the host files: keep file: open "+ca)
+		if fail.Hint(err) == "" {
+			t.Errorf("the error has no hint: %v", err)
 		}
-		if all := w.backups("local"); len(all) != 2 || all[1].Files != nil || !strings.HasPrefix(summary, all[1].ID+", ") {
-			t.Fatalf("%d backups, %q", len(all), summary)
+		all := w.backups("local")
+		if len(all) != 2 {
+			t.Fatalf("got %d backups, want 2: %+v", len(all), all)
+		}
+		if all[1].Files != nil {
+			t.Fatalf("got the files %+v, want none", all[1].Files)
+		}
+		if want := all[1].ID + ", "; !strings.HasPrefix(summary, want) {
+			t.Fatalf("got the summary %q, want the prefix %q", summary, want)
 		}
 	}
 
@@ -106,7 +115,9 @@ func (w *world) wantFile(i int, name string) {
 	w.must(err)
 	want, err := os.ReadFile(name)
 	w.must(err)
-	if len(kept) != 1 || kept[0].Name != name || string(kept[0].Data) != string(want) {
-		w.Errorf("the backup has %+v", kept)
+	if len(kept) != 1 {
+		w.Fatalf("got %d kept files, want 1: %+v", len(kept), kept)
 	}
+	expect.Equal(w, "name of the kept file", kept[0].Name, name)
+	expect.Equal(w, "content of the kept file", string(kept[0].Data), string(want))
 }

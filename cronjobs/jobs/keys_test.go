@@ -5,13 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -26,9 +26,11 @@ func TestKeyFilesHang(t *testing.T) {
 	for _, want := range []string{"cluster production: read keys: timed out after 50ms",
 		"read keys: an earlier read has been hanging since "} {
 		_, err := New(w.config, w.options())
-		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "mount") {
-			t.Errorf("error %v does not contain %q (hint %q)", err, want, fail.Hint(err))
+		expect.Contains(t, err, want)
+		if errors.Is(err, fail.ErrUsage) {
+			t.Errorf("got the usage error %v, want another kind", err)
 		}
+		expect.Contains(t, fail.Hint(err), "mount")
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY, 0) // the mount answers again
 	w.must(err)
@@ -38,7 +40,7 @@ func TestKeyFilesHang(t *testing.T) {
 		w.must(os.RemoveAll(name))
 		w.must(os.WriteFile(name, []byte("not a key"), 0o600))
 		_, err := New(w.config, w.options())
-		return expect(err, fail.ErrUsage)
+		return errorIs(err, fail.ErrUsage)
 	})
 	if n := len(w.stores.files); n != 0 {
 		t.Errorf("%d calls are remembered", n)

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -123,8 +124,10 @@ func TestDefrag(t *testing.T) {
 		return nil
 	}}
 	summary, err := w.worker().Do(t.Context(), run)
-	if !errors.Is(err, errPassive) || asked != 2 || strings.Count(summary, " from ") != 1 {
-		t.Errorf("%d calls of MayAct: %v; done: %q", asked, err, summary)
+	expect.ErrorIs(t, err, errPassive)
+	expect.Equal(t, "calls of MayAct", asked, 2)
+	if got := strings.Count(summary, " from "); got != 1 {
+		t.Errorf("the summary names %d defragmented members, want 1: %q", got, summary)
 	}
 	failed := status.Record{Job: jobname.Defrag}
 	if w.worker().MayPass(t.Context(), failed) {

@@ -2,7 +2,7 @@ package jobs
 
 import (
 	"context"
-	"reflect"
+	"fmt"
 	"runtime"
 	"strings"
 	"testing"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -29,8 +30,15 @@ func TestObserve(t *testing.T) {
 	w.save(1)
 	worker := w.worker()
 	whole := worker.Observe(t.Context())
-	if whole.Err != "" || !whole.Quorum || whole.Margin != 1 || len(whole.Findings) != 0 || whole.Observed.IsZero() || whole.ID == "" {
-		t.Errorf("%+v", whole)
+	expect.Equal(t, "error", whole.Err, "")
+	expect.Equal(t, "quorum", whole.Quorum, true)
+	expect.Equal(t, "margin", whole.Margin, 1)
+	expect.Equal(t, "findings", whole.Findings, nil)
+	if whole.Observed.IsZero() {
+		t.Errorf("the observation has no time: %+v", whole)
+	}
+	if whole.ID == "" {
+		t.Errorf("the observation has no cluster ID: %+v", whole)
 	}
 	w.cluster.KillMember(w.cluster.Members[2])
 	var c status.Observation
@@ -39,19 +47,30 @@ func TestObserve(t *testing.T) {
 		return wait.That(c.Margin == 0 && c.Quorum && len(c.Certificates) == 6,
 			"margin %d, quorum %t, %d certificates, error %q", c.Margin, c.Quorum, len(c.Certificates), c.Err)
 	})
-	if !c.Quorum || len(c.Members) != 3 || len(c.Findings) == 0 || c.Findings[0].Remedy == "" {
-		t.Errorf("%+v", c)
+	expect.Equal(t, "quorum without m3", c.Quorum, true)
+	expect.Equal(t, "members without m3", len(c.Members), 3)
+	if len(c.Findings) == 0 || c.Findings[0].Remedy == "" {
+		t.Errorf("got the findings %+v, want a first one with a remedy", c.Findings)
 	}
 	leaders := 0
 	for _, m := range c.Members {
 		if m.Leader {
 			leaders++
 		}
-		if m.Healthy != (m.Name != "m3") || (m.Err != "") != (m.Name == "m3") || m.Local != (m.Name == "m2") || m.Zone != w.config.Zones[m.Name] {
-			t.Errorf("member %+v", m)
+		expect.Equal(t, m.Name+": healthy", m.Healthy, m.Name != "m3")
+		if want := m.Name == "m3"; (m.Err != "") != want {
+			t.Errorf("%s: got the error %q, want an error: %t", m.Name, m.Err, want)
 		}
-		if m.Healthy && (m.Quota != 64<<20 || m.DBSize == 0 || m.DBInUse == 0 || m.Version == "") {
-			t.Errorf("member %+v", m)
+		expect.Equal(t, m.Name+": local", m.Local, m.Name == "m2")
+		expect.Equal(t, m.Name+": zone", m.Zone, w.config.Zones[m.Name])
+		if m.Healthy {
+			expect.Equal(t, m.Name+": quota", m.Quota, 64<<20)
+			if m.DBSize == 0 || m.DBInUse == 0 {
+				t.Errorf("%s: got a db of %d bytes with %d in use, want both above 0", m.Name, m.DBSize, m.DBInUse)
+			}
+			if m.Version == "" {
+				t.Errorf("%s: the version is missing", m.Name)
+			}
 		}
 	}
 	if leaders != 1 {
@@ -76,26 +95,50 @@ func TestObserve(t *testing.T) {
 		if s.Name == "local" {
 			want[1] = status.Failed
 		}
-		if s.Err != "" || s.URL != "file://"+w.dirs[s.Name] || s.Read.IsZero() || !reflect.DeepEqual(rungs, want) {
-			t.Errorf("store %+v: rungs %v", s, rungs)
+		expect.Equal(t, s.Name+": error", s.Err, "")
+		expect.Equal(t, s.Name+": URL", s.URL, "file://"+w.dirs[s.Name])
+		if s.Read.IsZero() {
+			t.Errorf("%s: the store does not say when it was read", s.Name)
 		}
-		if b := s.Backups[2]; b.Rehearsed.IsZero() || b.Verified.Before(b.Rehearsed) || b.Rehearsal[len(b.Rehearsal)-1].Name != "write" || !b.Finished.After(b.Started) || b.Member == "" {
-			t.Errorf("backup %+v", b)
+		expect.Equal(t, s.Name+": rungs", rungs, want)
+		b := s.Backups[2]
+		if b.Rehearsed.IsZero() {
+			t.Fatalf("%s: the third backup has no time of a rehearsal: %+v", s.Name, b)
 		}
-		if len(s.History) != 1 || !s.History[0].Since.Equal(s.Backups[0].Started) || !s.History[0].Until.Equal(s.Backups[3].Started) {
-			t.Errorf("nothing was compacted, but the history is %v", s.History) // and etcd knows no times, but those of the backups
+		if b.Verified.Before(b.Rehearsed) {
+			t.Errorf("%s: verified at %v, want no earlier than the rehearsal at %v", s.Name, b.Verified, b.Rehearsed)
 		}
+		expect.Equal(t, s.Name+": last stage", b.Rehearsal[len(b.Rehearsal)-1].Name, "write")
+		if !b.Finished.After(b.Started) {
+			t.Errorf("%s: the backup finished at %v, want after its start at %v", s.Name, b.Finished, b.Started)
+		}
+		if b.Member == "" {
+			t.Errorf("%s: the backup names no member: %+v", s.Name, b)
+		}
+		// Nothing was compacted, and etcd has no timestamps, so the backups give the history its times.
+		if len(s.History) != 1 {
+			t.Fatalf("%s: got %d periods of history, want 1: %+v", s.Name, len(s.History), s.History)
+		}
+		expect.Equal(t, s.Name+": start of the history", s.History[0].Since, s.Backups[0].Started)
+		expect.Equal(t, s.Name+": end of the history", s.History[0].Until, s.Backups[3].Started)
 	}
 
 	// The backups of an unavailable store are still shown, and so is the state of an unreachable cluster.
 	back := w.away("local")
 	w.cluster.Kill()
 	c = worker.Observe(t.Context())
-	if c.Err == "" || c.Stores[0].Err != "" || len(c.Certificates) != 2 {
-		t.Errorf("%+v", c)
+	if c.Err == "" {
+		t.Errorf("got no error, want one for the unreachable cluster: %+v", c)
 	}
-	if s := c.Stores[1]; s.Err == "" || len(s.Backups) != 4 || s.Read.IsZero() {
-		t.Errorf("unavailable store: %+v", s)
+	expect.Equal(t, "error of the available store", c.Stores[0].Err, "")
+	expect.Equal(t, "certificates of the unreachable cluster", len(c.Certificates), 2)
+	unavailable := c.Stores[1]
+	if unavailable.Err == "" {
+		t.Errorf("got no error, want one for the unavailable store: %+v", unavailable)
+	}
+	expect.Equal(t, "backups of the unavailable store", len(unavailable.Backups), 4)
+	if unavailable.Read.IsZero() {
+		t.Errorf("the unavailable store does not say when it was last read: %+v", unavailable)
 	}
 	back()
 	if s := worker.Observe(t.Context()).Stores[1]; s.Err != "" || len(s.Backups) != 4 {
@@ -119,8 +162,11 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 		from := len(proxy.Requests())
 		s := worker.Observe(t.Context()).Stores[0]
 		requests := proxy.Requests()[from:]
-		if s.Err != "" || len(s.Backups) != 3 || len(requests) != want {
-			t.Errorf("refresh %d: %d requests, want %d: %q; %+v", i, len(requests), want, requests, s)
+		refresh := fmt.Sprint("refresh ", i)
+		expect.Equal(t, refresh+": error", s.Err, "")
+		expect.Equal(t, refresh+": number of backups", len(s.Backups), 3)
+		if len(requests) != want {
+			t.Errorf("%s: got %d requests, want %d: %q", refresh, len(requests), want, requests)
 		}
 		if diff := cmp.Diff(before, s.Backups, exactTimes); i > 0 && diff != "" {
 			t.Errorf("refresh %d (-before +after):\n%s", i, diff)
@@ -135,9 +181,10 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 
 	w.config.Stores[0].SecretKey = "wrong"
 	s := w.worker().Observe(t.Context()).Stores[0]
-	if s.Err == "" || s.Hint == "" || strings.Contains(s.Err+s.Hint+s.URL+w.log.String(), server.SecretKey) {
-		t.Errorf("with a wrong key: %+v", s)
+	if s.Err == "" || s.Hint == "" {
+		t.Errorf("with a wrong key: got the error %q and the hint %q, want both", s.Err, s.Hint)
 	}
+	expect.Omits(t, s.Err+s.Hint+s.URL+w.log.String(), server.SecretKey)
 }
 
 // Idle workers hold no connections, because a fleet may have several hundred clusters.

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -83,9 +84,11 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 		t.Errorf("summary %q", summary)
 	}
 	records, err := w.openStore("local").JobRecords(t.Context(), "verify-sample")
-	if err != nil || len(records) != 100 || !records[0].Slot.Equal(first.Add(3*time.Hour)) {
-		t.Errorf("%d records from %v on, %v", len(records), records[0].Slot, err)
+	expect.NoError(t, err)
+	if len(records) != 100 {
+		t.Fatalf("got %d records, want 100", len(records))
 	}
+	expect.Equal(t, "oldest slot", records[0].Slot, first.Add(3*time.Hour))
 	if _, err := os.Stat(old); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the leftover: %v", err)
 	}
@@ -175,8 +178,14 @@ func TestPruneExpiresALineage(t *testing.T) {
 
 	w.mustDo(jobname.Prune, w.slot())
 	earlier := w.worker().Observe(t.Context()).Stores[0].Earlier
-	if len(earlier) != 1 || earlier[0].Bytes != old.Stored.Size || *earlier[0].Changes == 0 {
-		t.Fatalf("before the new lineage is proven: %+v", earlier)
+	if len(earlier) != 1 {
+		t.Fatalf("got %d earlier lineages before the new one is proven, want 1: %+v", len(earlier), earlier)
+	}
+	if earlier[0].Bytes != old.Stored.Size {
+		t.Fatalf("the earlier lineage has %d bytes, want %d", earlier[0].Bytes, old.Stored.Size)
+	}
+	if *earlier[0].Changes == 0 {
+		t.Fatalf("the earlier lineage has no changes, want some: %+v", earlier[0])
 	}
 	w.mustDo(jobname.Verify, w.slot())
 	summary := w.mustDo(jobname.Prune, w.slot())

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -29,7 +30,10 @@ func TestBackupOfLongRun(t *testing.T) {
 
 	w.mustDo(jobname.Snapshot, w.slot())
 	next := w.backups("s3")[1]
-	if last, err := w.worker().Unrecorded(t.Context(), &r); err != nil || last == nil || !last.Slot.Equal(each.Latest(next.Started)) {
-		t.Errorf("the backup %s has no record: %+v, %v", next.ID, last, err)
+	last, err := w.worker().Unrecorded(t.Context(), &r)
+	expect.NoError(t, err)
+	if last == nil {
+		t.Fatalf("got no record, want one for the backup %s", next.ID)
 	}
+	expect.Equal(t, "slot of the unrecorded backup", last.Slot, each.Latest(next.Started))
 }

@@ -2,9 +2,9 @@ package jobs
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -68,15 +69,18 @@ func TestRecords(t *testing.T) {
 	w.flip(w.file("s3", "verify", "20261121T000000Z.json"))
 	w.lastIs(worker, "damaged in one store", &newer)
 	w.flip(w.file("local", "verify", "20261121T000000Z.json"))
-	if r, err := worker.Last(t.Context(), jobname.Verify); err != nil || !r.Slot.Equal(newer.Slot) || r.Passed || !strings.Contains(r.Error, "damaged") {
-		t.Errorf("only the damaged one is left: %+v, %v", r, err)
-	}
+	damaged, err := worker.Last(t.Context(), jobname.Verify)
+	expect.NoError(t, err)
+	expect.Equal(t, "slot of the damaged record", damaged.Slot, newer.Slot)
+	expect.Equal(t, "damaged record passed", damaged.Passed, false)
+	expect.Contains(t, damaged.Error, "damaged")
 	for store := range w.dirs {
 		w.must(os.Remove(w.file(store, "verify", "20261121T000000Z.json")))
 	}
-	if r, err := worker.Last(t.Context(), jobname.Verify); err != nil || r.Instance != "node-1" || !r.Slot.Equal(aSlot) {
-		t.Errorf("from the undamaged store: %+v, %v", r, err)
-	}
+	intact, err := worker.Last(t.Context(), jobname.Verify)
+	expect.NoError(t, err)
+	expect.Equal(t, "instance of the intact record", intact.Instance, "node-1")
+	expect.Equal(t, "slot of the intact record", intact.Slot, aSlot)
 
 	w.away("s3")
 	w.away("local")
@@ -110,9 +114,13 @@ func TestMissedSlotsBeforeUnrecordedBackup(t *testing.T) {
 		w.ahead.Store(int64(time.Until(aSlot.Add(step.hours*time.Hour + time.Minute))))
 		w.save(1)
 		r, err := w.worker().Unrecorded(t.Context(), &recorded)
-		if err != nil || r == nil || !r.Slot.Equal(aSlot.Add(time.Duration(step.slot)*time.Hour)) || r.Missed != step.counted || r.Instance != "" {
-			t.Errorf("after %d hours: %+v, %v", step.hours, r, err)
+		when := fmt.Sprintf("after %d hours", step.hours)
+		if err != nil || r == nil {
+			t.Fatalf("%s: got %+v and the error %v, want a record", when, r, err)
 		}
+		expect.Equal(t, when+": slot", r.Slot, aSlot.Add(time.Duration(step.slot)*time.Hour))
+		expect.Equal(t, when+": missed slots", r.Missed, step.counted)
+		expect.Equal(t, when+": instance", r.Instance, "")
 	}
 }
 
@@ -134,9 +142,14 @@ func TestUnrecordedBackupCounts(t *testing.T) {
 	w.mustDo(jobname.Snapshot, slot)
 	b := w.backups("s3")[0]
 	r, err := w.worker().Unrecorded(t.Context(), nil)
-	if err != nil || r == nil || !r.Slot.Equal(hourly.Latest(b.Started)) || !r.Passed || !strings.Contains(r.Summary, b.ID) || !r.Finished.Equal(b.Finished) {
-		t.Errorf("%+v, %v", r, err)
+	expect.NoError(t, err)
+	if r == nil {
+		t.Fatalf("got no record, want one for the backup %s", b.ID)
 	}
+	expect.Equal(t, "slot", r.Slot, hourly.Latest(b.Started))
+	expect.Equal(t, "passed", r.Passed, true)
+	expect.Contains(t, r.Summary, b.ID)
+	expect.Equal(t, "end", r.Finished, b.Finished)
 	recorded := recordOf(jobname.Snapshot, r.Slot)
 	w.must(w.worker().Add(t.Context(), recorded))
 	if r, err := w.worker().Last(t.Context(), jobname.Snapshot); err != nil || r.Instance != "node-1" {

@@ -29,7 +29,7 @@ func TestRegistryMemberIsReplaced_long(t *testing.T) {
 	w.listed(other, election.Instance{Name: "cp-3", Member: w.memberID(2)})
 
 	w.replaceLast()
-	wait.Until(w, "the entry is lost", func(context.Context) error { return expect(entry.Held(0), errMoved) })
+	wait.Until(w, "the entry is lost", func(context.Context) error { return errorIs(entry.Held(0), errMoved) })
 	w.must(entry.Release(t.Context()))
 	w.listed(other)
 	entry = acquire(w, r.Attend)
@@ -48,7 +48,7 @@ func TestRegistryMemberIsReplaced_long(t *testing.T) {
 	w.must(entry.Held(0))
 	w.listed(other, election.Instance{Name: "cp-3", Member: before})
 	w.alarm(pb.AlarmRequest_DEACTIVATE)
-	wait.Until(w, "the entry is lost after the alarm", func(context.Context) error { return expect(entry.Held(0), errMoved) })
+	wait.Until(w, "the entry is lost after the alarm", func(context.Context) error { return errorIs(entry.Held(0), errMoved) })
 	w.must(entry.Release(t.Context()))
 }
 

@@ -96,7 +96,7 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 	}
 	wait.Until(w, "the lock does not count any more", func(context.Context) error {
 		err := second(other.Lead(t.Context()))
-		return errors.Join(expect(err, election.ErrAlarmed), expect(err, membership.ErrAlarmed))
+		return errors.Join(errorIs(err, election.ErrAlarmed), errorIs(err, membership.ErrAlarmed))
 	})
 	w.must(<-freed)
 	found, err := w.client.Get(t.Context(), "etcdha/daemon/", clientv3.WithPrefix())
@@ -122,8 +122,8 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// expect returns an error that says what err is, unless it is want.
-func expect(err, want error) error {
+// errorIs returns nil if err matches want, and otherwise an error that shows both.
+func errorIs(err, want error) error {
 	return wait.That(errors.Is(err, want), "got %v, want %v", err, want)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -37,16 +38,23 @@ func TestSnapshot(t *testing.T) {
 	id, _, _ := strings.Cut(summary, ",")
 	for _, store := range []string{"s3", "local"} {
 		b := w.backups(store)[0]
-		if b.ID != id || b.Kind != snapshot.KindOrdinary || b.Encryption == nil || b.Cluster.Name != "production" || b.Etcdha != "test" {
-			t.Errorf("in %s: %+v", store, b.Manifest)
-		}
+		expect.Equal(t, store+": ID", b.ID, id)
+		expect.Equal(t, store+": kind", b.Kind, snapshot.KindOrdinary)
+		expect.Equal(t, store+": encrypted", b.Encryption != nil, true)
+		expect.Equal(t, store+": cluster", b.Cluster.Name, "production")
+		expect.Equal(t, store+": version", b.Etcdha, "test")
 	}
 	if again := w.mustDo(jobname.Snapshot, slot); again != summary {
 		t.Errorf("again %q", again)
 	}
 	next := w.mustDo(jobname.Snapshot, w.slot())
-	if ids := w.ids("local"); len(ids) != 2 || ids[0] != id || !strings.HasPrefix(next, ids[1]) {
-		t.Errorf("ids %q after %q", ids, next)
+	ids := w.ids("local")
+	if len(ids) != 2 {
+		t.Fatalf("got %d backups, want 2: %+v", len(ids), ids)
+	}
+	expect.Equal(t, "first backup", ids[0], id)
+	if !strings.HasPrefix(next, ids[1]) {
+		t.Errorf("got the summary %q, want the prefix %q", next, ids[1])
 	}
 }
 
@@ -105,8 +113,12 @@ func TestLeftoverPreventsCopy(t *testing.T) {
 
 	summary := w.mustDo(jobname.Snapshot, slot)
 	own := w.backups("local")[0]
-	if own.ID == b.ID || own.Cluster.Lineage != b.Cluster.Lineage || !strings.HasPrefix(summary, b.ID+" and "+own.ID+", ") {
-		t.Errorf("%s of %s beside %s of %s: %q", own.ID, own.Cluster.Lineage, b.ID, b.Cluster.Lineage, summary)
+	if own.ID == b.ID {
+		t.Errorf("local has the backup %s, want a new one", own.ID)
+	}
+	expect.Equal(t, "lineage", own.Cluster.Lineage, b.Cluster.Lineage)
+	if want := b.ID + " and " + own.ID + ", "; !strings.HasPrefix(summary, want) {
+		t.Errorf("got the summary %q, want the prefix %q", summary, want)
 	}
 }
 
@@ -136,8 +148,15 @@ func TestDamagedBackupIsNotCopied(t *testing.T) {
 	w.config.Stores = all
 	summary := w.mustDo(jobname.Snapshot, slot)
 	own := w.backups("last")
-	if len(own) != 1 || own[0].ID == id || own[0].Cluster.Lineage != w.backups("first")[0].Cluster.Lineage || !strings.HasPrefix(summary, id+" and "+own[0].ID+", ") {
-		t.Errorf("in last %q: %q", w.ids("last"), summary)
+	if len(own) != 1 {
+		t.Fatalf("got %d backups in the last store, want 1: %+v", len(own), own)
+	}
+	if own[0].ID == id {
+		t.Errorf("the last store has the backup %s, want a new one", id)
+	}
+	expect.Equal(t, "lineage", own[0].Cluster.Lineage, w.backups("first")[0].Cluster.Lineage)
+	if want := id + " and " + own[0].ID + ", "; !strings.HasPrefix(summary, want) {
+		t.Errorf("got the summary %q, want the prefix %q", summary, want)
 	}
 	w.must(w.openStore("last").CheckStored(t.Context(), own[0]))
 }

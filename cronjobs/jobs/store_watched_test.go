@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -75,8 +76,10 @@ func TestSlowIsNotHanging(t *testing.T) {
 				}
 				store := w.openStore("slow").Store
 				err := store.Put(t.Context(), "key", &slowly{c.source, 10})
-				if hangs := errors.Is(err, storage.ErrUnavailable); hangs != c.hangs || err != nil && !hangs {
-					t.Errorf("%v", err)
+				if c.hangs {
+					expect.ErrorIs(t, err, storage.ErrUnavailable)
+				} else {
+					expect.ErrorIs(t, err, nil)
 				}
 				time.Sleep(time.Hour) // abandoned calls return
 				if n := w.going("slow"); n != 0 {
@@ -146,10 +149,11 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 			return string(data), err
 		})
 		hanging := "store hung: store unavailable: an earlier request has been hanging since " + began.UTC().Format(time.RFC3339)
-		isReported := err != nil && strings.Contains(err.Error(), hanging)
-		if tries != 2 || !strings.HasSuffix(summary, "sound: value") || !isReported {
-			t.Errorf("%d tries, %q: %v", tries, summary, err)
+		expect.Equal(t, "tries", tries, 2)
+		if want := "sound: value"; !strings.HasSuffix(summary, want) {
+			t.Errorf("got the summary %q, want the suffix %q", summary, want)
 		}
+		expect.Contains(t, err, hanging)
 		if took := time.Since(began); took != dirIdleTimeout {
 			t.Errorf("abandoned after %s", took)
 		}
@@ -193,10 +197,9 @@ func TestStoreIsMountedAgain(t *testing.T) {
 				if n := tries.Load(); n < 5 || n > 14 {
 					t.Errorf("%d attempts in a week", n)
 				}
-				if err := look(); err == nil || !strings.Contains(err.Error(),
-					"an earlier request has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
-					t.Errorf("%v (hint %q)", err, fail.Hint(err))
-				}
+				stillHanging := look()
+				expect.Contains(t, stillHanging, "an earlier request has been hanging since ")
+				expect.Contains(t, fail.Hint(stillHanging), "mount")
 				anew.Store(true)
 				time.Sleep(8 * 24 * time.Hour)
 				_ = look() // the attempt

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
@@ -43,8 +44,10 @@ func TestQuorumLossWithPasswordsOnly(t *testing.T) {
 			return wait.That(err == nil && m.Leader == 0, "%+v, error %v", m, err)
 		})
 		m, err := worker.Local(t.Context())
-		if err != nil || m.Name != name || name == "m1" && m.ID != first {
-			t.Errorf("the local member is %+v, %v", m, err)
+		expect.NoError(t, err)
+		expect.Equal(t, "local member", m.Name, name)
+		if name == "m1" {
+			expect.Equal(t, "ID of m1", m.ID, first)
 		}
 		_, err = worker.SaveEmergency(t.Context())
 		says(t, "an emergency backup", err, "password logins do not work without quorum")

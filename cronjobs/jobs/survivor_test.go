@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore"
@@ -55,9 +56,10 @@ func TestEmergencyBackup(t *testing.T) {
 		t.Errorf("log:\n%s", &w.log)
 	}
 	last, err := worker.LastEmergency(t.Context(), m.ID)
-	if err != nil || last.ID != id || !last.Emergency || last.Member != "m1" {
-		t.Errorf("after: %+v, %v", last, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "ID of the last emergency backup", last.ID, id)
+	expect.Equal(t, "marked as an emergency backup", last.Emergency, true)
+	expect.Equal(t, "saved member", last.Member, "m1")
 	if b, err := worker.LastEmergency(t.Context(), m.ID+1); b != nil || err != nil {
 		t.Errorf("of another member: %+v, %v", b, err)
 	}
