@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/payload"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var (
@@ -76,8 +77,14 @@ func TestDocumentationIsTrue(t *testing.T) {
 	example := strings.ReplaceAll(block, "\n    ", "\n")
 	example = strings.TrimPrefix(example, "    ") + "\n"
 	file, err := config.ReadData("config.yaml", []byte(example), world)
-	if err != nil || len(file.Clusters) != 1 || len(file.Clusters[0].Jobs) != 1 {
-		t.Fatalf("the example is %v: %v\n%s", file, err, example)
+	if err != nil {
+		t.Fatalf("read the example: %v\n%s", err, example)
+	}
+	if len(file.Clusters) != 1 {
+		t.Fatalf("the example has %d clusters, want 1:\n%s", len(file.Clusters), example)
+	}
+	if jobs := file.Clusters[0].Jobs; len(jobs) != 1 {
+		t.Fatalf("the example has %d jobs, want 1:\n%s", len(jobs), example)
 	}
 	_, rest, _ = strings.Cut(rest, "    config.yaml")
 	want, _, _ := strings.Cut("config.yaml"+rest, "\n")
@@ -111,8 +118,12 @@ func TestPackagedConfig(t *testing.T) {
 func TestExampleHasAllKeys(t *testing.T) {
 	const path = "../../deploy/config.example.yaml"
 	file := read(t, path, world)
-	if len(file.Clusters) != 2 || len(file.Clusters[0].Jobs) != len(jobname.All) || file.Clusters[0].Local == "" {
-		t.Errorf("its clusters are %+v", file.Clusters)
+	if len(file.Clusters) != 2 {
+		t.Fatalf("got %d clusters, want 2: %+v", len(file.Clusters), file.Clusters)
+	}
+	expect.Equal(t, "number of jobs", len(file.Clusters[0].Jobs), len(jobname.All))
+	if file.Clusters[0].Local == "" {
+		t.Errorf("the first cluster has no local member: %+v", file.Clusters[0])
 	}
 	if got := jobsOf(file.Clusters[1]); !strings.Contains(got, "snapshot 0 */6 * * * 1h0m0s 30m0s") || strings.Contains(got, "rehearse") {
 		t.Errorf("jobs of its second cluster are %s", got)

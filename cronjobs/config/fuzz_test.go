@@ -46,8 +46,14 @@ func FuzzRead(f *testing.F) {
 			lines += strings.Count(string(data), lineBreak)
 		}
 		for _, one := range all {
-			if one.What == "" || one.Fix == "" || one.Line < 0 || one.Line > lines || strings.ContainsAny(one.Error(), "\n\r") {
-				t.Fatalf("%q, in a file of %d lines", one, lines)
+			if one.What == "" || one.Fix == "" {
+				t.Fatalf("got %q, want both a problem and a fix", one)
+			}
+			if one.Line < 0 || one.Line > lines {
+				t.Fatalf("%q is in line %d, want 0 to %d", one, one.Line, lines)
+			}
+			if strings.ContainsAny(one.Error(), "\n\r") {
+				t.Fatalf("got %q, want a single line", one)
 			}
 			if strings.Contains(one.Error(), "kept to itself") {
 				t.Fatalf("%v contains a secret", one)

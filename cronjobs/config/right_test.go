@@ -30,22 +30,33 @@ func read(t *testing.T, path string, o config.Options) *config.File {
 
 func TestSmallestFile(t *testing.T) {
 	file := read(t, "testdata/right/one-cluster.yaml", world)
-	if file.Concurrency != 4 || file.Server.Listen != "" || file.SpoolDir != "" || len(file.Webhooks) != 0 {
-		t.Errorf("defaults of the file are %+v", file)
-	}
+	expect.Equal(t, "concurrency", file.Concurrency, 4)
+	expect.Equal(t, "listen address", file.Server.Listen, "")
+	expect.Equal(t, "spool directory", file.SpoolDir, "")
+	expect.Equal(t, "webhooks", file.Webhooks, nil)
 	if len(file.Clusters) != 1 {
 		t.Fatalf("there are %d clusters", len(file.Clusters))
 	}
 	c := file.Clusters[0]
-	if c.Name != "production" || c.Line != 4 || c.Sample != 1.0/7 || c.Rehearsal.Members != 3 || c.Rehearsal.Kubernetes || c.Local != "" || c.User != "" {
-		t.Errorf("cluster is %+v", c)
+	expect.Equal(t, "cluster name", c.Name, "production")
+	expect.Equal(t, "line", c.Line, 4)
+	expect.Equal(t, "sample", c.Sample, 1.0/7)
+	expect.Equal(t, "members of a rehearsal", c.Rehearsal.Members, 3)
+	expect.Equal(t, "rehearsal with Kubernetes", c.Rehearsal.Kubernetes, false)
+	expect.Equal(t, "local member", c.Local, "")
+	expect.Equal(t, "user", c.User, "")
+	if len(c.Stores) != 1 {
+		t.Fatalf("got %d stores, want 1: %+v", len(c.Stores), c.Stores)
 	}
-	if len(c.Stores) != 1 || c.Stores[0].URL != "s3://backups/etcd?region=eu-central-1" || c.Stores[0].AccessKey != "" {
-		t.Errorf("stores are %+v", c.Stores)
+	expect.Equal(t, "store URL", c.Stores[0].URL, "s3://backups/etcd?region=eu-central-1")
+	expect.Equal(t, "access key", c.Stores[0].AccessKey, "")
+	if len(c.Jobs) != 1 {
+		t.Fatalf("got %d jobs, want 1: %+v", len(c.Jobs), c.Jobs)
 	}
-	if len(c.Jobs) != 1 || c.Jobs[0].Name != jobname.Snapshot || c.Jobs[0].Spec != "0 * * * *" || c.Jobs[0].Deadline != time.Hour || c.Jobs[0].Jitter != 0 {
-		t.Errorf("jobs are %+v", c.Jobs)
-	}
+	expect.Equal(t, "job name", c.Jobs[0].Name, jobname.Snapshot)
+	expect.Equal(t, "schedule", c.Jobs[0].Spec, "0 * * * *")
+	expect.Equal(t, "deadline", c.Jobs[0].Deadline, time.Hour)
+	expect.Equal(t, "jitter", c.Jobs[0].Jitter, 0)
 	next := c.Jobs[0].Schedule.Next(time.Date(2026, 8, 1, 6, 30, 0, 0, time.UTC))
 	if next.Format(time.TimeOnly) != "07:00:00" {
 		t.Errorf("the next slot is %v", next)
@@ -59,9 +70,11 @@ func TestDefaultsAreTaken(t *testing.T) {
 	file := read(t, "testdata/right/defaults.yaml", world)
 	c := file.Clusters[0]
 	dir := "testdata/right/"
-	if c.CACert != dir+"ca.crt" || c.Cert != dir+"client.crt" || c.Key != dir+"client.key" || c.User != "root" || c.Password.Reveal() != "hunter2" {
-		t.Errorf("it connects by %s, %s, %s as %s", c.CACert, c.Cert, c.Key, c.User)
-	}
+	expect.Equal(t, "CA certificate", c.CACert, dir+"ca.crt")
+	expect.Equal(t, "certificate", c.Cert, dir+"client.crt")
+	expect.Equal(t, "key", c.Key, dir+"client.key")
+	expect.Equal(t, "user", c.User, "root")
+	expect.Equal(t, "password", c.Password.Reveal(), "hunter2")
 	berlin, _ := time.LoadLocation("Europe/Berlin")
 	if want := (retention.Policy{Last: 3, Daily: 14, Within: 36 * time.Hour, Location: c.Keep.Location}); c.Keep != want || c.Keep.Location.String() != berlin.String() {
 		t.Errorf("it keeps %+v", c.Keep)
@@ -85,9 +98,9 @@ func TestDefaultsAreTaken(t *testing.T) {
 func TestClusterOverridesKeyByKey(t *testing.T) {
 	file := read(t, "testdata/right/defaults.yaml", world)
 	c := file.Clusters[1]
-	if c.CACert != "/etc/other-ca.crt" || c.Cert != "testdata/right/client.crt" || c.Local != "https://127.0.0.1:2379" {
-		t.Errorf("it connects by %s, %s, %s", c.CACert, c.Cert, c.Local)
-	}
+	expect.Equal(t, "CA certificate", c.CACert, "/etc/other-ca.crt")
+	expect.Equal(t, "certificate", c.Cert, "testdata/right/client.crt")
+	expect.Equal(t, "local member", c.Local, "https://127.0.0.1:2379")
 	if c.User != "root" || c.Password.Reveal() != "hunter2" {
 		t.Errorf("it logs in as %s", c.User)
 	}
@@ -156,17 +169,24 @@ func TestTexts(t *testing.T) {
 			t.Errorf("header %s is %q, want %q", name, got, want)
 		}
 	}
-	if file.Server.Listen != "unix:///run/etcdha.sock" || file.Server.TokenFile != "testdata/right/token" || file.SpoolDir != "testdata/right/spool" || file.Concurrency != 12 {
-		t.Errorf("file is %+v", file)
-	}
+	expect.Equal(t, "listen address", file.Server.Listen, "unix:///run/etcdha.sock")
+	expect.Equal(t, "token file", file.Server.TokenFile, "testdata/right/token")
+	expect.Equal(t, "spool directory", file.SpoolDir, "testdata/right/spool")
+	expect.Equal(t, "concurrency", file.Concurrency, 12)
 	store := file.Clusters[0].Stores[0]
-	if store.Name != "1.10" || store.URL != "s3://backups/etcd" || store.AccessKey != "AKIA" || store.SecretKey.Reveal() != "hunter2" || store.SessionToken.Reveal() != "hunter2" {
-		t.Errorf("store is %+v", store)
-	}
+	expect.Equal(t, "store name", store.Name, "1.10")
+	expect.Equal(t, "store URL", store.URL, "s3://backups/etcd")
+	expect.Equal(t, "access key", store.AccessKey, "AKIA")
+	expect.Equal(t, "secret key", store.SecretKey.Reveal(), "hunter2")
+	expect.Equal(t, "session token", store.SessionToken.Reveal(), "hunter2")
 	a, b := file.Clusters[0], file.Clusters[1]
-	if a.Name != "1.10" || a.User != "0123" || b.Name != "true" || !b.InsecureTransport || b.InsecureSkipVerify || !reflect.DeepEqual(a.Endpoints, b.Endpoints) || len(b.Endpoints) != 2 {
-		t.Errorf("clusters are %+v", file.Clusters)
-	}
+	expect.Equal(t, "first cluster: name", a.Name, "1.10")
+	expect.Equal(t, "first cluster: user", a.User, "0123")
+	expect.Equal(t, "second cluster: name", b.Name, "true")
+	expect.Equal(t, "second cluster: insecure transport", b.InsecureTransport, true)
+	expect.Equal(t, "second cluster: skips verification", b.InsecureSkipVerify, false)
+	expect.Equal(t, "second cluster: endpoints", b.Endpoints, a.Endpoints)
+	expect.Equal(t, "second cluster: number of endpoints", len(b.Endpoints), 2)
 }
 
 // A reference that occurs several times is returned once, with its first line.

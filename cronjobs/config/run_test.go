@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const twoClusters = `
@@ -53,9 +54,11 @@ func TestARunNeedsOnlyItsOwnSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := f.Clusters[0]
-	if len(f.Clusters) != 1 || len(f.Stores) != 1 || c.Stores[0].SecretKey != "key" || c.Keep.Last != 3 || len(c.Jobs) != 3 {
-		t.Errorf("%+v", f)
-	}
+	expect.Equal(t, "number of clusters", len(f.Clusters), 1)
+	expect.Equal(t, "number of stores", len(f.Stores), 1)
+	expect.Equal(t, "secret key", c.Stores[0].SecretKey.Reveal(), "key")
+	expect.Equal(t, "backups to keep", c.Keep.Last, 3)
+	expect.Equal(t, "number of jobs", len(c.Jobs), 3)
 	if got := strings.Join(c.Encryption.KeyFiles(), " "); got != "identity verify " {
 		t.Errorf("keys %q", got)
 	}

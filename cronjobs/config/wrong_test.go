@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected errors in testdata/wrong")
@@ -72,13 +73,20 @@ func TestWrongFiles(t *testing.T) {
 func checkErrors(t *testing.T, err error) {
 	t.Helper()
 	all, ok := errors.AsType[config.Errors](err)
-	if !ok || len(all) == 0 || !errors.Is(err, fail.ErrUsage) {
-		t.Fatalf("%v (%T) is not a list of usage errors", err, err)
+	if !ok || len(all) == 0 {
+		t.Fatalf("got %v (%T), want a list of errors", err, err)
+	}
+	if !errors.Is(err, fail.ErrUsage) {
+		t.Fatalf("got the error %v, want %v", err, fail.ErrUsage)
 	}
 	for i, one := range all {
-		if one.What == "" || one.Fix == "" || one.File == "" || strings.Contains(one.Error(), "\n") {
-			t.Errorf("%+v is incomplete or has several lines", one)
+		if one.What == "" || one.Fix == "" {
+			t.Errorf("got %+v, want both a problem and a fix", one)
 		}
+		if one.File == "" {
+			t.Errorf("%+v names no file", one)
+		}
+		expect.Omits(t, one.Error(), "\n")
 		if strings.Contains(strings.ToLower(one.Error()), "hunter2") {
 			t.Errorf("%v contains a secret", one)
 		}
