@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // memberDown is an observation that the job health has not made yet.
@@ -31,9 +32,11 @@ func TestADeadMemberIsReportedBeforeTheNextSlot(t *testing.T) {
 
 	s.change, s.active, cp1.isDead = memberDown(false), "cp2", true
 	s.pass(50 * time.Second)
-	if len(s.events) != 1 || s.events[0].Instance != "cp2" || s.events[0].Hint != "replace it" {
-		t.Errorf("the next active daemon has sent %+v", s.events)
+	if len(s.events) != 1 {
+		t.Fatalf("got %d events of the next active daemon, want 1: %+v", len(s.events), s.events)
 	}
+	expect.Equal(t, "instance", s.events[0].Instance, "cp2")
+	expect.Equal(t, "hint", s.events[0].Hint, "replace it")
 }
 
 func TestTheExcuseEndsWithTheLock(t *testing.T) {

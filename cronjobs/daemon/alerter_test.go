@@ -138,14 +138,20 @@ func TestEachDangerIsOneAlertAndOneEnd(t *testing.T) {
 				if !topicOf(e).isActiveOnly() {
 					dangers++
 				}
-				if e.Hint == "" || !strings.Contains(e.Text, " (seen on ") && e.Subject != notify.Capture {
-					t.Errorf("no remedy or no host: %+v", e)
+				if e.Hint == "" {
+					t.Errorf("the event has no remedy: %+v", e)
+				}
+				if e.Subject != notify.Capture {
+					expect.Contains(t, e.Text, " (seen on ")
 				}
 			}
 			opened := len(s.events)
 			hasGrown := opened == 2 && s.events[0].Job == string(jobname.Snapshot) // into a danger
-			if opened > 1 && !hasGrown || (dangers == 1) != (situation.Level == status.Danger) {
-				t.Errorf("the level is %s, and the events are %+v", situation.Level, s.events)
+			if opened > 1 && !hasGrown {
+				t.Errorf("got %d events, want at most one: %+v", opened, s.events)
+			}
+			if (dangers == 1) != (situation.Level == status.Danger) {
+				t.Errorf("got %d dangers at the level %s, want exactly one only in danger: %+v", dangers, situation.Level, s.events)
 			}
 			s.change = healthy
 			s.pass(time.Minute)

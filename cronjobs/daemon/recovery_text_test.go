@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/finding"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestAlertsNameTheirSubject(t *testing.T) {
@@ -55,9 +56,11 @@ func TestAlertsNameTheirSubject(t *testing.T) {
 		s.pass(5 * time.Minute)
 		events = append(events, s.events...)
 
-		if len(events) != 2 || events[0].Text != test.failure || events[1].Text != test.recovery {
-			t.Errorf("%s: the daemons have sent %+v", name, events)
+		var texts []string
+		for _, e := range events {
+			texts = append(texts, e.Text)
 		}
+		expect.Equal(t, name+": events", texts, []string{test.failure, test.recovery})
 	}
 }
 
