@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // During an alarm, exactly one instance acts: first those on the attendance list, in their order; if all were
@@ -25,8 +26,12 @@ func TestAlarm(t *testing.T) {
 		time.Sleep(bound + 3*retry)
 		had.thaw() // its entry on the list has expired
 		time.Sleep(2 * lease)
-		if has := w.expectOne(true); has == had || has != one && has != two {
-			t.Errorf("%s is active after %s", has.self.Name, had.self.Name)
+		has := w.expectOne(true)
+		if has == had {
+			t.Errorf("%s is active again, want another instance", had.self.Name)
+		}
+		if has != one && has != two {
+			t.Errorf("%s is active, want %s or %s", has.self.Name, one.self.Name, two.self.Name)
 		}
 		for _, h := range w.hosts {
 			h.kill()
@@ -167,9 +172,8 @@ func TestLockAfterTwoActedUnderAlarm(t *testing.T) {
 		two.set("cut", func() { two.cut = true })
 		w.setAlarm(false)
 		time.Sleep(2 * retry)
-		if got := w.inTerm(); w.lockedBy() != "cp-1" || len(got) != 1 || got[0] != "cp-2" {
-			t.Errorf("%q has the lock, and %s act", w.lockedBy(), got)
-		}
+		expect.Equal(t, "holder of the lock", w.lockedBy(), "cp-1")
+		expect.Equal(t, "instances that act", w.inTerm(), []string{"cp-2"})
 		time.Sleep(lease)
 		w.expect(one, false)
 	})

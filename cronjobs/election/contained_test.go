@@ -2,6 +2,7 @@ package election_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // buggy is a free registry whose methods panic during its first minute.
@@ -59,14 +61,15 @@ func TestPanicsDoNotEndTheElection(t *testing.T) {
 		}()
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
-		if _, err := e.Trouble(); err == nil || err.Error() != "panic: no header" || terms.Load() != 0 {
-			t.Errorf("trouble: %v, after %d terms", err, terms.Load())
-		}
+		_, trouble := e.Trouble()
+		expect.Equal(t, "trouble", fmt.Sprint(trouble), "panic: no header")
+		expect.Equal(t, "terms during the pause", terms.Load(), 0)
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
-		if _, err := e.Trouble(); err != nil || e.Active() != "a" || terms.Load() != 2 {
-			t.Errorf("trouble: %v, %q is active in the term %d", err, e.Active(), terms.Load())
-		}
+		_, trouble = e.Trouble()
+		expect.ErrorIs(t, trouble, nil)
+		expect.Equal(t, "active instance", e.Active(), "a")
+		expect.Equal(t, "terms after the pause", terms.Load(), 2)
 		end()
 		<-ended
 		for _, want := range []string{"election_test.(*buggy).bug(", "a bug of the term"} {

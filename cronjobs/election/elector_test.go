@@ -1,6 +1,7 @@
 package election_test
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // settled is the time after which the preferred instance is active and all are on the list. It is between two
@@ -193,8 +195,10 @@ func TestWithoutQuorum(t *testing.T) {
 		w.expect(h, false)
 		w.setQuorum(false)
 		time.Sleep(time.Hour)
-		if since, err := p.elector.Trouble(); err == nil || err.Error() != "no answer" || time.Since(since) < 50*time.Minute {
-			t.Errorf("trouble: %v since %s", err, since)
+		since, trouble := p.elector.Trouble()
+		expect.Equal(t, "trouble", fmt.Sprint(trouble), "no answer")
+		if age := time.Since(since); age < 50*time.Minute {
+			t.Errorf("the trouble began %s ago, want at least 50 minutes", age)
 		}
 		if name, _ := w.active(); name != "" {
 			t.Errorf("%s is active", name)
@@ -239,9 +243,11 @@ func TestSameName(t *testing.T) {
 		if err == nil {
 			err, first = first, err
 		}
-		if first != nil || err == nil || err.Error() != "another instance has the name cp-1" || fail.Hint(err) != "give each instance its own name with --instance" {
-			t.Errorf("trouble: %v, hint %q; of the first instance: %v", err, fail.Hint(err), first)
+		if first != nil {
+			t.Errorf("both instances are in trouble, want only one: %v; %v", first, err)
 		}
+		expect.Equal(t, "error", fmt.Sprint(err), "another instance has the name cp-1")
+		expect.Equal(t, "hint", fail.Hint(err), "give each instance its own name with --instance")
 	})
 }
 

@@ -2,6 +2,7 @@ package election_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // After the end of a term, MayAct returns an error although the lock is still there: while lead stops, and
@@ -36,10 +38,8 @@ func TestMayActAfterTerm(t *testing.T) {
 			}
 			stop()
 			for range 10 {
-				if err := term.MayAct(); err == nil || err.Error() != "this instance is no longer active: context canceled" ||
-					w.lockedBy() != "cp-1" {
-					t.Errorf("at its end: %v; %q has the lock", err, w.lockedBy())
-				}
+				expect.Equal(t, "error of MayAct", fmt.Sprint(term.MayAct()), "this instance is no longer active: context canceled")
+				expect.Equal(t, "holder of the lock", w.lockedBy(), "cp-1")
 				time.Sleep(retry)
 			}
 		})
