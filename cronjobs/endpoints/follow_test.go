@@ -3,6 +3,7 @@ package endpoints
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -27,9 +28,13 @@ func TestFollowChangesOnlyTheList(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "config.yaml")
 			expect.NoError(t, os.WriteFile(file, []byte(saved(before)), 0o600))
 			hasChanged, err := Follow(file, []string{urls.Replace("A")}, strings.Fields(urls.Replace("B C")))
-			if got, _ := os.ReadFile(file); err != nil || string(got) != saved(after) || hasChanged != (before != after) {
-				t.Errorf("%q became %q (%t, %v)", saved(before), got, hasChanged, err)
+			got, _ := os.ReadFile(file)
+			input := strconv.Quote(saved(before))
+			if err != nil {
+				t.Errorf("%s: %v", input, err)
 			}
+			expect.Equal(t, input+": file", string(got), saved(after))
+			expect.Equal(t, input+": changed", hasChanged, before != after)
 		}
 	}
 }
