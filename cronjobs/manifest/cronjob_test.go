@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/manifest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Names of CronJobs are short enough, valid in DNS, and unique for each cluster.
@@ -32,8 +33,15 @@ func TestCronJobNames(t *testing.T) {
 				continue
 			}
 			got := at(o, "metadata", "name").(string)
-			if len(got) > 52 || strings.Trim(got, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" || strings.Contains(got, "--") || seen[got] {
-				t.Errorf("%q is too long, invalid or a duplicate", got)
+			if len(got) > 52 {
+				t.Errorf("%q has %d characters, want at most 52", got, len(got))
+			}
+			if strings.Trim(got, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+				t.Errorf("got %q, want only lowercase letters, digits and hyphens", got)
+			}
+			expect.Omits(t, got, "--")
+			if seen[got] {
+				t.Errorf("two CronJobs have the name %q", got)
 			}
 			seen[got] = true
 		}

@@ -1,12 +1,12 @@
 package manifest_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/manifest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Configurations that cannot run in a pod are refused, with a hint.
@@ -54,9 +54,9 @@ func TestRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			file, text := written(t, with.text)
 			_, err := with.render(file, text, with.o)
-			if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), with.err) || !strings.Contains(fail.Hint(err), with.hint) {
-				t.Errorf("%v (hint: %s), expected %q (hint: %s)", err, fail.Hint(err), with.err, with.hint)
-			}
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, with.err)
+			expect.Contains(t, fail.Hint(err), with.hint)
 		})
 	}
 }
