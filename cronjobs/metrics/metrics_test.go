@@ -264,8 +264,11 @@ func TestInvalidConfiguration(t *testing.T) {
 func TestRemovedClusterHasNoSeries(t *testing.T) {
 	w := newWorld(t, healthy("a"), healthy("b"))
 	w.Ran(*record("b", jobname.Snapshot, noon))
-	if text := w.scraped(); !strings.Contains(text, `cluster="b"`) || !strings.Contains(text, `member="m3"`) || !strings.Contains(text, `store="local"`) {
-		t.Fatalf("scraped:\n%s", text)
+	before := w.scraped()
+	for _, label := range []string{`cluster="b"`, `member="m3"`, `store="local"`} {
+		if !strings.Contains(before, label) {
+			t.Fatalf("%s is missing before the removal:\n%s", label, before)
+		}
 	}
 	b := w.fleet.Clusters[1]
 	w.fleet.Clusters = w.fleet.Clusters[:1]
