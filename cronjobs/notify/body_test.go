@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Text from outside stays text in the body for each service.
@@ -66,11 +67,18 @@ func TestPing(t *testing.T) {
 		n.Ping("a", config.Job{Name: jobname.Prune})
 		n.Ping("a", config.Job{Name: jobname.Snapshot, Ping: config.Secret(monitor.URL + secretPath + "?status=up")})
 		n.end()
-		if len(monitor.requests) != test.requests || monitor.requests[0].Method != http.MethodGet || monitor.requests[0].RequestURI != secretPath+"?status=up" {
-			t.Errorf("requests %v, want %d", monitor.requests, test.requests)
+		if len(monitor.requests) != test.requests {
+			t.Fatalf("got %d requests, want %d: %+v", len(monitor.requests), test.requests, monitor.requests)
 		}
-		if log := n.log.String(); !strings.Contains(log, test.logged) || test.logged == "" && log != "" || n.clock().Sub(noon) > 10*time.Second {
-			t.Errorf("log %q after %s", log, n.clock().Sub(noon))
+		expect.Equal(t, "method", monitor.requests[0].Method, http.MethodGet)
+		expect.Equal(t, "URI", monitor.requests[0].RequestURI, secretPath+"?status=up")
+		if test.logged == "" {
+			expect.Equal(t, "log", n.log.String(), "")
+		} else {
+			expect.Contains(t, n.log.String(), test.logged)
+		}
+		if took := n.clock().Sub(noon); took > 10*time.Second {
+			t.Errorf("the ping took %s, want at most 10s", took)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -37,9 +38,10 @@ func TestEventIsSent(t *testing.T) {
 		t.Errorf("received event (-want +got):\n%s", cmp.Diff(sent, chat.received[0]))
 	}
 	r := chat.requests[0]
-	if r.Method != http.MethodPost || r.URL.Path != secretPath || r.Header.Get("Authorization") != "Bearer h1dden" || r.Header.Get("Content-Type") != "application/json" {
-		t.Errorf("request: %s %s %v", r.Method, r.URL, r.Header)
-	}
+	expect.Equal(t, "method", r.Method, http.MethodPost)
+	expect.Equal(t, "path", r.URL.Path, secretPath)
+	expect.Equal(t, "Authorization", r.Header.Get("Authorization"), "Bearer h1dden")
+	expect.Equal(t, "Content-Type", r.Header.Get("Content-Type"), "application/json")
 	var fields map[string]any
 	if err := json.Unmarshal([]byte(chat.bodies[0]), &fields); err != nil {
 		t.Fatal(err)
@@ -188,9 +190,10 @@ func TestOldEvents(t *testing.T) {
 		tries := slices.Clone(all)
 		mu.Unlock()
 		last := tries[len(tries)-1]
-		if last > time.Hour || last < 55*time.Minute || len(tries) != 20 {
-			t.Errorf("%d tries, the last one after %s: %v", len(tries), last, tries)
+		if last > time.Hour || last < 55*time.Minute {
+			t.Errorf("the last try came after %s, want 55 to 60 minutes: %v", last, tries)
 		}
+		expect.Equal(t, "number of tries", len(tries), 20)
 		if gap := tries[len(tries)-1] - tries[len(tries)-2]; gap != maxPause {
 			t.Errorf("the last pause is %s", gap)
 		}
@@ -223,9 +226,12 @@ func TestTooManyEvents(t *testing.T) {
 	for range maxQueued {
 		n.want("chat", "")
 	}
-	if got := strings.Fields(w.clusters()); len(got) != maxQueued || got[0] != "2" || got[maxQueued-1] != fmt.Sprint(maxQueued+1) {
-		t.Errorf("received: %v", got)
+	received := strings.Fields(w.clusters())
+	if len(received) != maxQueued {
+		t.Fatalf("got %d events, want %d: %+v", len(received), maxQueued, received)
 	}
+	expect.Equal(t, "first event", received[0], "2")
+	expect.Equal(t, "last event", received[maxQueued-1], fmt.Sprint(maxQueued+1))
 	n.end()
 	if c := strings.Count(n.log.String(), "an event was not sent to a webhook"); c != 2 {
 		t.Errorf("logged %d times:\n%s", c, n.log.String())
@@ -248,9 +254,9 @@ func TestConfigurationChanges(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	}
-	if first.clusters() != "" || !strings.Contains(second.clusters(), "a") || strings.Count(second.clusters(), "b") != 2 {
-		t.Errorf("received: %q, %q", first.clusters(), second.clusters())
-	}
+	expect.Equal(t, "events at the old URL", first.clusters(), "")
+	expect.Contains(t, second.clusters(), "a")
+	expect.Equal(t, "events about b at the new URL", strings.Count(second.clusters(), "b"), 2)
 	n.Use(nil) // while it runs
 	n.Tell(failure("c"))
 	n.Use([]config.Webhook{first.config("again")})
