@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 const fleetTable = "Clusters, the worst first"
@@ -32,9 +33,10 @@ func TestFleetOrder(t *testing.T) {
 	if title := text(first(d.Node, element("title"))); !strings.HasPrefix(title, "2 in danger, 1 with warnings, 2 safe") {
 		t.Errorf("the title is %q", title)
 	}
-	if row := d.table(fleetTable)[0]; row["Cluster"] != "c there is no backup" || row["Can restore to"] != "nothing" || row["Can lose"] != "1 of 3" {
-		t.Errorf("the first row is %v", row)
-	}
+	top := d.table(fleetTable)[0]
+	expect.Equal(t, "first row: Cluster", top["Cluster"], "c there is no backup")
+	expect.Equal(t, "first row: Can restore to", top["Can restore to"], "nothing")
+	expect.Equal(t, "first row: Can lose", top["Can lose"], "1 of 3")
 }
 
 func TestFleetSearch(t *testing.T) {
@@ -44,9 +46,9 @@ func TestFleetSearch(t *testing.T) {
 	}
 	box := first(first(d.Node, element("search")), element("input"))
 	label := first(d.Node, func(e *html.Node) bool { return e.Data == "label" && attr(e, "for") == attr(box, "id") })
-	if attr(box, "value") != "R-04" || attr(box, "name") != "q" || text(label) != "Find a cluster by name" {
-		t.Errorf("the box is %v, its label %q", box.Attr, text(label))
-	}
+	expect.Equal(t, "value of the search box", attr(box, "value"), "R-04")
+	expect.Equal(t, "name of the search box", attr(box, "name"), "q")
+	expect.Equal(t, "label of the search box", text(label), "Find a cluster by name")
 	if none := get(t, statustest.Fleet(statustest.Many(5)...), "/?q=other"); !strings.Contains(text(none.Node), "0 of 5 have “other” in their name") {
 		t.Error("the page does not say that nothing was found")
 	}
@@ -55,9 +57,11 @@ func TestFleetSearch(t *testing.T) {
 func TestFiveHundredClusters(t *testing.T) {
 	d := get(t, statustest.Fleet(statustest.Many(500)...), "/")
 	rows := d.table(fleetTable)
-	if len(rows) != 500 || rows[0]["State"] != "danger" || rows[499]["State"] != "safe" {
-		t.Errorf("there are %d rows", len(rows))
+	if len(rows) != 500 {
+		t.Fatalf("got %d rows, want 500", len(rows))
 	}
+	expect.Equal(t, "state in the first row", rows[0]["State"], "danger")
+	expect.Equal(t, "state in the last row", rows[499]["State"], "safe")
 }
 
 // Each row links to the page of its cluster, for any name.
@@ -72,8 +76,12 @@ func TestEachClusterHasALink(t *testing.T) {
 	var reached []string
 	for a := range all(first(d.Node, element("tbody")), element("a")) {
 		link := attr(a, "href")
-		if u, err := url.Parse(link); err != nil || u.Scheme != "" || !strings.HasPrefix(link, "/cluster/") {
-			t.Errorf("%q leads to %q", text(a), link)
+		if u, err := url.Parse(link); err != nil || u.Scheme != "" {
+			t.Errorf("%q leads to %q, want a valid URL without a scheme", text(a), link)
+			continue
+		}
+		if !strings.HasPrefix(link, "/cluster/") {
+			t.Errorf("%q leads to %q, want a path under /cluster/", text(a), link)
 			continue
 		}
 		reached = append(reached, text(first(get(t, f, link).Node, element("h1"))))
@@ -134,8 +142,11 @@ func onlyOurs(t *testing.T, d *document) {
 			t.Errorf("an element %s", e.Data)
 		}
 		for _, a := range e.Attr {
-			if strings.HasPrefix(a.Key, "on") || a.Key == "style" || strings.HasPrefix(a.Val, "javascript:") {
-				t.Errorf("%s has %s=%q", e.Data, a.Key, a.Val)
+			if strings.HasPrefix(a.Key, "on") || a.Key == "style" {
+				t.Errorf("%s has %s=%q, want no event handler or inline style", e.Data, a.Key, a.Val)
+			}
+			if strings.HasPrefix(a.Val, "javascript:") {
+				t.Errorf("%s has %s=%q, want no script URL", e.Data, a.Key, a.Val)
 			}
 		}
 	}
@@ -172,8 +183,9 @@ func TestStructure(t *testing.T) {
 			if ref := attr(e, "href"); e.Data == "use" && ids[strings.TrimPrefix(ref, "#")] == 0 {
 				t.Errorf("%s: no symbol %s", name, ref)
 			}
-			silent := e.Data == "svg" && e.Parent.Data != "svg" && attr(e, "aria-hidden") == "" && d.label(e) == ""
-			if silent || (e.Data == "section" || e.Data == "nav") && d.label(e) == "" {
+			isPicture := e.Data == "svg" && e.Parent.Data != "svg" && attr(e, "aria-hidden") == ""
+			needsName := isPicture || e.Data == "section" || e.Data == "nav"
+			if needsName && d.label(e) == "" {
 				t.Errorf("%s: <%s class=%q> has no name", name, e.Data, attr(e, "class"))
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/page"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The page begins with whether the cluster is safe. Then it gives each reason with its fix.
@@ -287,9 +288,9 @@ func TestCompressed(t *testing.T) {
 	}
 	defer r.Body.Close()
 	body, err := io.ReadAll(r.Body)
-	if err != nil || !r.Uncompressed || !strings.Contains(string(body), "cluster-049") {
-		t.Errorf("%v, uncompressed %v", err, r.Uncompressed)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "the response was compressed", r.Uncompressed, true)
+	expect.Contains(t, string(body), "cluster-049")
 }
 
 // A browser asks for an asset each time, and gets it only if it has changed.
@@ -301,8 +302,12 @@ func TestAssets(t *testing.T) {
 		target := attr(e, "src") + attr(e, "href")
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, target, nil))
-		if w.Code != http.StatusOK || w.Body.Len() == 0 || w.Header().Get("ETag") == "" {
-			t.Errorf("%s: %d", target, w.Code)
+		expect.Equal(t, target+": status", w.Code, http.StatusOK)
+		if w.Body.Len() == 0 {
+			t.Errorf("%s: the body is empty", target)
+		}
+		if w.Header().Get("ETag") == "" {
+			t.Errorf("%s: the ETag is missing", target)
 		}
 		again := httptest.NewRequest(http.MethodGet, target, nil)
 		again.Header.Set("If-None-Match", w.Header().Get("ETag"))

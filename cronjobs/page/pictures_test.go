@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func at(t *testing.T, e *html.Node, name string) float64 {
@@ -123,9 +124,7 @@ func TestGapsAreMarked(t *testing.T) {
 		var got []string
 		for h := range all(lane, class("hole")) {
 			got = append(got, text(h))
-			if x, w := at(t, h, "x"), at(t, h, "width"); x < 0 || w <= 0 || x+w > 100.01 {
-				t.Errorf("%s: a hole at %f of %f", name, x, w)
-			}
+			checkWithinLane(t, name+": hole", h)
 		}
 		if !slices.Equal(got, story.want) {
 			t.Errorf("%s: %q, want %q", name, got, story.want)
@@ -142,9 +141,7 @@ func TestHistoryIsShown(t *testing.T) {
 	var got []string
 	for h := range all(d.picture("s3: "), class("history")) {
 		got = append(got, text(h))
-		if x, w := at(t, h, "x"), at(t, h, "width"); x < 0 || w <= 0 || x+w > 100.01 {
-			t.Errorf("a period at %f of %f", x, w)
-		}
+		checkWithinLane(t, "period", h)
 	}
 	if want := "every moment from 2026-07-31 13:55 to 2026-07-31 14:02 UTC"; len(got) != 25 || got[24] != want {
 		t.Errorf("%d periods, %q, want %q", len(got), got, want)
@@ -154,9 +151,11 @@ func TestHistoryIsShown(t *testing.T) {
 func TestEmergencyBackupsAreSeparate(t *testing.T) {
 	d := get(t, statustest.Fleet(statustest.In("quorum lost", "production")), "/")
 	apart := slices.Collect(all(d.picture("Emergency: "), element("use")))
-	if len(apart) != 2 || attr(apart[0], "href") != "#r-emergency" || text(apart[1]) != "2026-07-31 14:12 UTC, verified, 1.2 GiB, in local" {
-		t.Errorf("there are %d", len(apart))
+	if len(apart) != 2 {
+		t.Fatalf("got %d emergency backups, want 2", len(apart))
 	}
+	expect.Equal(t, "symbol", attr(apart[0], "href"), "#r-emergency")
+	expect.Equal(t, "title", text(apart[1]), "2026-07-31 14:12 UTC, verified, 1.2 GiB, in local")
 	if first(d.picture("s3: 43 backups"), class("emergency")) != nil {
 		t.Error("an emergency backup is among the ordinary ones")
 	}
@@ -197,8 +196,10 @@ func TestPlots(t *testing.T) {
 			t.Errorf("%s: %d points", name, len(points))
 		}
 		for _, c := range points {
-			if x, y := at(t, c, "cx"), at(t, c, "cy"); x < 0 || x > 100 || y < 0 || y > 100 {
-				t.Errorf("%s: a point at %f, %f", name, x, y)
+			for _, coordinate := range []string{"cx", "cy"} {
+				if got := at(t, c, coordinate); got < 0 || got > 100 {
+					t.Errorf("%s: a point has %s=%f, want 0 to 100", name, coordinate, got)
+				}
 			}
 		}
 		if got := text(first(p.Parent, class("scale"))); got != scale {
@@ -260,5 +261,17 @@ func TestLastRehearsalIsTheLatest(t *testing.T) {
 	section := text(get(t, statustest.Fleet(c), "/").region("Last rehearsal"))
 	if !strings.Contains(section, "failed") || !strings.Contains(section, "3 minutes ago") {
 		t.Errorf("it is not the last one:\n%s", section)
+	}
+}
+
+// checkWithinLane fails the test unless the rectangle has a width and lies within its lane. The unit is percent.
+func checkWithinLane(t *testing.T, what string, rectangle *html.Node) {
+	t.Helper()
+	x, width := at(t, rectangle, "x"), at(t, rectangle, "width")
+	if width <= 0 {
+		t.Errorf("%s: got the width %f, want more than 0", what, width)
+	}
+	if x < 0 || x+width > 100.01 {
+		t.Errorf("%s: got %f to %f, want a range within 0 to 100", what, x, x+width)
 	}
 }

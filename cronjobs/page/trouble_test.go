@@ -21,8 +21,14 @@ func TestHeadlineInTroubleIsOneShortSentence(t *testing.T) {
 		}
 		d := get(t, statustest.Fleet(s.Cluster("production")), "/")
 		got := strings.TrimPrefix(text(first(d.Node, class("headline"))), s.Level.String()+" ")
-		if len(got) > 64 || len(strings.Fields(got)) < 3 || strings.ContainsAny(got, ".,:;") {
-			t.Errorf("%s is headed %q", s.Name, got)
+		if len(got) > 64 {
+			t.Errorf("%s: the headline %q has %d bytes, want at most 64", s.Name, got, len(got))
+		}
+		if len(strings.Fields(got)) < 3 {
+			t.Errorf("%s: got the headline %q, want at least three words", s.Name, got)
+		}
+		if strings.ContainsAny(got, ".,:;") {
+			t.Errorf("%s: got the headline %q, want no punctuation", s.Name, got)
 		}
 		if sentence, ok := want[s.Name]; ok && got != sentence {
 			t.Errorf("%s is headed %q, want %q", s.Name, got, sentence)
