@@ -238,8 +238,11 @@ func FuzzParse(f *testing.F) {
 		if next.IsZero() {
 			return
 		}
-		if !next.After(now) || next.Nanosecond() != 0 || next.Location() != time.UTC {
-			t.Fatalf("%q: after %v comes %v", text, now, next)
+		if !next.After(now) {
+			t.Fatalf("%q: after %v comes %v, want a later time", text, now, next)
+		}
+		if next.Nanosecond() != 0 || next.Location() != time.UTC {
+			t.Fatalf("%q: after %v comes %v, want a whole second in UTC", text, now, next)
 		}
 		if again := s.Next(next.Add(-time.Nanosecond)); !again.Equal(next) {
 			t.Fatalf("%q: %v is a slot, and just before it comes %v", text, next, again)
@@ -248,7 +251,10 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%q: latest at slot %v is %v", text, next, latest)
 		}
 		latest := s.Latest(now)
-		if latest.After(now) || !latest.IsZero() && !s.Next(latest).Equal(next) {
+		if latest.After(now) {
+			t.Fatalf("%q: latest at %v is %v, want no later time", text, now, latest)
+		}
+		if !latest.IsZero() && !s.Next(latest).Equal(next) {
 			t.Fatalf("%q: latest at %v is %v, and after it comes %v, not %v", text, now, latest, s.Next(latest), next)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func zone(t testing.TB, name string) *time.Location {
@@ -134,9 +135,11 @@ func TestSecondsAreOptional(t *testing.T) {
 func TestZeroScheduleNeverRuns(t *testing.T) {
 	var s schedule.Schedule
 	now := time.Date(2026, 8, 1, 6, 0, 0, 0, time.UTC)
-	if !s.IsZero() || !s.Next(now).IsZero() || !s.Latest(now).IsZero() || s.Between(now, now.AddDate(9, 0, 0), 5) != 0 || s.Interval() != 0 {
-		t.Error("the zero schedule runs")
-	}
+	expect.Equal(t, "IsZero", s.IsZero(), true)
+	expect.Equal(t, "Next", s.Next(now), time.Time{})
+	expect.Equal(t, "Latest", s.Latest(now), time.Time{})
+	expect.Equal(t, "Between", s.Between(now, now.AddDate(9, 0, 0), 5), 0)
+	expect.Equal(t, "Interval", s.Interval(), 0)
 	if parse(t, "@daily", "UTC").IsZero() || parse(t, "@every 1h", "UTC").IsZero() {
 		t.Error("IsZero is true for a schedule")
 	}
@@ -213,8 +216,8 @@ func TestJitterSpreads(t *testing.T) {
 			t.Errorf("quarter %d has %d of %d keys", i, n, keys)
 		}
 	}
-	if schedule.Jitter(0, "key") != 0 || schedule.Jitter(-1, "key") != 0 || schedule.Jitter(1, "key") != 0 {
-		t.Error("jitter without a limit is not 0")
+	for _, limit := range []time.Duration{0, -1, 1} {
+		expect.Equal(t, "jitter with a limit of "+limit.String(), schedule.Jitter(limit, "key"), 0)
 	}
 }
 
