@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
@@ -59,7 +61,8 @@ func TestAddressInUse(t *testing.T) {
 	defer taken.Close()
 	at := taken.Addr().String()
 	_, err = Listen(newServed(t, config.Server{Listen: at}).options)
-	if err == nil || err.Error() != "listen at "+at+": bind: address already in use" || errors.Is(err, fail.ErrUsage) {
-		t.Errorf("%v", err)
+	expect.Equal(t, "error", fmt.Sprint(err), "listen at "+at+": bind: address already in use")
+	if errors.Is(err, fail.ErrUsage) {
+		t.Errorf("got the usage error %v, want another kind", err)
 	}
 }

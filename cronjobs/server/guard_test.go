@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
@@ -29,8 +30,9 @@ func TestToken(t *testing.T) {
 	for _, path := range []string{"/", "/metrics", "/cluster/a", "/style.css"} {
 		got := s.ask(path, nil)
 		challenges := strings.Join(got.header.Values("WWW-Authenticate"), "; ")
-		if got.code != http.StatusUnauthorized || strings.Contains(got.body, "page") || strings.Contains(got.body, "metric") {
-			t.Errorf("%s: %d %q", path, got.code, got.body)
+		expect.Equal(t, path+": status", got.code, http.StatusUnauthorized)
+		if strings.Contains(got.body, "page") || strings.Contains(got.body, "metric") {
+			t.Errorf("%s: got the body %q, want neither the page nor metrics", path, got.body)
 		}
 		if !strings.Contains(challenges, "Bearer ") || !strings.Contains(challenges, "Basic ") {
 			t.Errorf("challenges: %q", challenges)

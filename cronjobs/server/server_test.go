@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
@@ -43,8 +44,10 @@ func TestHealthReasons(t *testing.T) {
 	s.set(func() { s.healthy, s.ready = errStands, errors.New("the configuration has no cluster") })
 	for path, want := range map[string]string{"/healthz": "nothing was done for 5m0s\n", "/readyz": "the configuration has no cluster\n"} {
 		got := s.ask(path, nil)
-		if got.code != http.StatusServiceUnavailable || got.body != want || !strings.HasPrefix(got.header.Get("Content-Type"), "text/plain") {
-			t.Errorf("%s: %d %q %v", path, got.code, got.body, got.header)
+		expect.Equal(t, path+": status", got.code, http.StatusServiceUnavailable)
+		expect.Equal(t, path+": body", got.body, want)
+		if kind := got.header.Get("Content-Type"); !strings.HasPrefix(kind, "text/plain") {
+			t.Errorf("%s: got the Content-Type %q, want text/plain", path, kind)
 		}
 	}
 	s.set(func() { s.healthy = nil })
@@ -80,15 +83,18 @@ func TestOnlyReads(t *testing.T) {
 	for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions, http.MethodTrace} {
 		for _, path := range []string{"/", "/metrics", "/healthz", "/readyz"} {
 			got, err := ask(t, anybody(), method, s.url(path), nil)
-			if err != nil || got.code != http.StatusMethodNotAllowed || got.header.Get("Allow") != "GET, HEAD" {
-				t.Errorf("%s %s: %d, %v", method, path, got.code, err)
+			request := method + " " + path
+			if err != nil {
+				t.Fatalf("%s: %v", request, err)
 			}
+			expect.Equal(t, request+": status", got.code, http.StatusMethodNotAllowed)
+			expect.Equal(t, request+": Allow", got.header.Get("Allow"), "GET, HEAD")
 		}
 	}
 	got, err := ask(t, anybody(), http.MethodHead, s.url("/readyz"), nil)
-	if err != nil || got.code != http.StatusOK || got.body != "" {
-		t.Errorf("HEAD: %+v, %v", got, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "HEAD: status", got.code, http.StatusOK)
+	expect.Equal(t, "HEAD: body", got.body, "")
 }
 
 func TestSecurityHeaders(t *testing.T) {
@@ -103,9 +109,9 @@ func TestSecurityHeaders(t *testing.T) {
 				t.Errorf("%s: no %s in %q", path, part, csp)
 			}
 		}
-		if h.Get("Cache-Control") != "no-store" || h.Get("X-Content-Type-Options") != "nosniff" || h.Get("Referrer-Policy") != "no-referrer" {
-			t.Errorf("%s: %v", path, h)
-		}
+		expect.Equal(t, path+": Cache-Control", h.Get("Cache-Control"), "no-store")
+		expect.Equal(t, path+": X-Content-Type-Options", h.Get("X-Content-Type-Options"), "nosniff")
+		expect.Equal(t, path+": Referrer-Policy", h.Get("Referrer-Policy"), "no-referrer")
 	}
 	long := func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 32<<10)) }
 	if got := s.ask("/healthz", long); got.code != http.StatusRequestHeaderFieldsTooLarge {
