@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Each situation has a reason with the right level, and with the words that people would search for.
@@ -54,10 +55,16 @@ func TestHeadlineIsTheWorstReason(t *testing.T) {
 	c := statustest.In("quorum lost", "production")
 	c.Certificates[0].Expires = statustest.Now.Add(20 * 24 * time.Hour)
 	v := status.Judge(c, statustest.Now)
-	if !strings.HasPrefix(v.Headline, "quorum is lost") || len(v.Reasons) != 5 ||
-		v.Reasons[0].Hint == "" || !strings.Contains(v.Reasons[4].Text, "certificate") {
-		t.Errorf("%q, %+v", v.Headline, v.Reasons)
+	if want := "quorum is lost"; !strings.HasPrefix(v.Headline, want) {
+		t.Errorf("got the headline %q, want the prefix %q", v.Headline, want)
 	}
+	if len(v.Reasons) != 5 {
+		t.Fatalf("got %d reasons, want 5: %+v", len(v.Reasons), v.Reasons)
+	}
+	if v.Reasons[0].Hint == "" {
+		t.Errorf("the first reason has no hint: %+v", v.Reasons[0])
+	}
+	expect.Contains(t, v.Reasons[4].Text, "certificate")
 }
 
 // Quorum and emergencies are judged even without a finding about them.
@@ -248,9 +255,11 @@ func TestFindingReplacesAlarm(t *testing.T) {
 	c := statustest.In("alarm", "production")
 	c.Findings = []status.Finding{{Severity: "critical", Code: "alarm-nospace", Member: "m1", Text: "the db of m1 has reached its quota", Remedy: "compact"}}
 	v := status.Judge(c, statustest.Now)
-	if len(v.Reasons) != 1 || v.Headline != c.Findings[0].Text || v.Reasons[0].Hint != "compact" {
-		t.Errorf("%+v", v)
+	if len(v.Reasons) != 1 {
+		t.Fatalf("got %d reasons, want 1: %+v", len(v.Reasons), v.Reasons)
 	}
+	expect.Equal(t, "headline", v.Headline, c.Findings[0].Text)
+	expect.Equal(t, "hint", v.Reasons[0].Hint, "compact")
 }
 
 func TestAges(t *testing.T) {
