@@ -3,12 +3,14 @@ package relist
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -44,9 +46,13 @@ func TestASplitListingIsTheSame(t *testing.T) {
 			return s.ListAfter(ctx, prefix, "")
 		}
 		got, err := collect(Split(whole, s, s.now)(t.Context(), prefix))
-		isSame := slices.EqualFunc(got, s.keys, func(o storage.Object, key string) bool { return o.Key == key })
-		if err != nil || !isSame || s.ranges.Load() != c.ranges {
-			t.Errorf("%+v: %d of %d objects in %d ranges: %v", c, len(got), len(s.keys), s.ranges.Load(), err)
+		name := fmt.Sprintf("%+v", c)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
+		if !slices.EqualFunc(got, s.keys, func(o storage.Object, key string) bool { return o.Key == key }) {
+			t.Errorf("%s: got %d objects, want the %d of the store in the same order", name, len(got), len(s.keys))
+		}
+		expect.Equal(t, name+": ranges", s.ranges.Load(), c.ranges)
 	}
 }
