@@ -112,6 +112,7 @@ func (v *voter) Run(ctx context.Context, lead func(context.Context, election.Ter
 func (v *voter) term(ctx context.Context, lead func(context.Context, election.Term), leave func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	go func() {
 		for ctx.Err() == nil {
 			wanted, changed := v.look()
@@ -127,6 +128,7 @@ func (v *voter) term(ctx context.Context, lead func(context.Context, election.Te
 			}
 		}
 	}()
+
 	lead(ctx, election.Term{MayAct: ctx.Err})
 	if v.node.killed() {
 		time.Sleep(leaseLeft)

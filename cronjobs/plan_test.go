@@ -93,16 +93,19 @@ func TestDueNever(t *testing.T) {
 			t.Errorf("%+v is due after %+v", got, p)
 		}
 	}
+
 	never.Name = jobname.Snapshot
 	got := planNext(never, time.Minute, pastRuns{neverRan: true, from: now}, now)
 	if !got.slot.Equal(now.Truncate(time.Second).Add(-time.Minute)) || got.at.After(now) {
 		t.Errorf("the first backup is due: %+v", got)
 	}
+
 	rare := zoned(t, jobname.Prune, "0 0 29 2 *", time.UTC) // none within the year before
 	last := &status.Record{Slot: time.Date(2020, 2, 29, 0, 0, 0, 0, time.UTC), Passed: true}
 	if got := planNext(rare, 0, pastRuns{last: last}, now); got.slot.Year() != 2024 || got.missed != 0 {
 		t.Errorf("%+v", got)
 	}
+
 	long := zoned(t, jobname.Prune, "@every 1s", time.UTC)
 	yearOld := pastRuns{last: &status.Record{Slot: now.AddDate(-1, 0, 0).Truncate(time.Second)}}
 	if got := planNext(long, 0, yearOld, now); got.missed != MaxMissed || !got.slot.Equal(now.Truncate(time.Second)) {

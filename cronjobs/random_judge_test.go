@@ -34,6 +34,7 @@ func (c *chaos) judgeRecords(cluster string, job config.Job) {
 		}
 	}
 	slices.SortFunc(records, func(a, b keptRecord) int { return a.Slot.Compare(b.Slot) })
+
 	for i, r := range records {
 		// After a failed snapshot, the next instance takes one at once, in its own slot.
 		repeated := job.Name == jobname.Snapshot && i > 0 && !records[i-1].Passed && records[i-1].Instance != r.Instance
@@ -56,6 +57,7 @@ func (c *chaos) judgeRecords(cluster string, job config.Job) {
 				r.Slot, r.Instance, r.Missed, records[i-1].Slot, records[i-1].Instance, want)
 		}
 	}
+
 	for _, a := range c.acts {
 		if a.cluster != cluster || a.run.Job != job.Name {
 			continue
@@ -91,6 +93,7 @@ func (c *chaos) judgeActs(cluster config.Cluster) {
 		}
 	}
 	c.judgeSteps(who)
+
 	slices.SortFunc(of, func(a, b *act) int { return a.from.Compare(b.from) })
 	alone := func(j jobname.Name) bool { return j == jobname.Snapshot || j == jobname.Defrag }
 	for i, a := range of {
@@ -139,6 +142,7 @@ func (c *chaos) judgeConcurrency() {
 		by   int
 		node string
 	}
+
 	var edges []edge
 	for _, a := range c.acts {
 		if a.run.Job != jobname.Health {
@@ -146,6 +150,7 @@ func (c *chaos) judgeConcurrency() {
 		}
 	}
 	slices.SortStableFunc(edges, func(a, b edge) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.by, b.by)) })
+
 	inside := make(map[string]int)
 	for _, e := range edges {
 		if inside[e.node] += e.by; inside[e.node] > 4 {

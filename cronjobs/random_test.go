@@ -113,6 +113,7 @@ func (c *chaos) tell() {
 	for _, name := range names {
 		c.nodes[name] = c.start(name, c.clusters...)
 	}
+
 	for end := time.Now().Add(c.length); time.Now().Before(end); {
 		time.Sleep(time.Duration(c.n(int(c.length / 60))))
 		name := names[c.n(len(names))]
@@ -142,6 +143,7 @@ func (c *chaos) tell() {
 			}
 		}
 	}
+
 	c.calm(names)
 	c.judge()
 }
@@ -151,6 +153,7 @@ func (c *chaos) calm(names []string) {
 	c.dice.Lock()
 	c.down, c.quiet = false, true
 	c.dice.Unlock()
+
 	for _, name := range names[1:] {
 		if n := c.nodes[name]; n != nil {
 			n.stop()
@@ -162,6 +165,7 @@ func (c *chaos) calm(names []string) {
 	for _, b := range c.ballots {
 		b.give("a")
 	}
+
 	time.Sleep(4 * time.Hour)
 	synctest.Wait()
 	c.goesOn(c.nodes["a"])

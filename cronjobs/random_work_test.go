@@ -32,6 +32,7 @@ func (c *chaos) work(ctx context.Context, cluster string, r Run) (string, error)
 		defer c.dice.Unlock()
 		c.over[b] = time.Now()
 	})()
+
 	d := time.Duration(c.n(120)) * time.Second
 	if c.chance(5) && !c.quieted() {
 		d = time.Duration(c.n(180)) * time.Minute
@@ -39,12 +40,14 @@ func (c *chaos) work(ctx context.Context, cluster string, r Run) (string, error)
 	if _, err := takes(d)(ctx, cluster, r); err != nil {
 		return c.outlast(ctx, b, r)
 	}
+
 	if err := c.step(b, r); err != nil {
 		return "", err
 	}
 	if ctx.Err() != nil {
 		return c.outlast(ctx, b, r)
 	}
+
 	if c.quieted() {
 		return "done", nil
 	}

@@ -353,6 +353,7 @@ func TestEndDuringReload(t *testing.T) {
 func TestUnlined(t *testing.T) {
 	full := config.Cluster{Name: "c", Line: 1, Jobs: []config.Job{{Name: jobname.Prune, Line: 2}}}
 	bare := withoutLines(full)
+
 	lines := 0
 	var walk func(v reflect.Value)
 	walk = func(v reflect.Value) {
@@ -375,6 +376,7 @@ func TestUnlined(t *testing.T) {
 		}
 	}
 	walk(reflect.ValueOf(bare))
+
 	expect.Equal(t, "line fields", lines, 2)
 	expect.Equal(t, "cluster name", bare.Name, "c")
 	expect.Equal(t, "job name", bare.Jobs[0].Name, jobname.Prune)

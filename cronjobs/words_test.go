@@ -11,11 +11,13 @@ import (
 func (w *world) records(job jobname.Name) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	var words []string
 	for _, r := range w.kept {
 		if r.Job != job {
 			continue
 		}
+
 		s := fmt.Sprintf("%s by %s", r.Slot.Format("02T15:04"), r.Instance)
 		if r.Missed > 0 {
 			s += fmt.Sprintf(", %d missed", r.Missed)

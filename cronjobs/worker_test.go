@@ -25,6 +25,7 @@ func (wk *worker) Do(ctx context.Context, r Run) (string, error) {
 	wk.w.acts = append(wk.w.acts, a)
 	do := wk.w.do
 	wk.w.mu.Unlock()
+
 	summary, err := "", error(nil)
 	switch {
 	case wk.fails != nil:
@@ -45,6 +46,7 @@ func (wk *worker) Do(ctx context.Context, r Run) (string, error) {
 	if wk.killed() {
 		err = errCut
 	}
+
 	wk.w.mu.Lock()
 	defer wk.w.mu.Unlock()
 	a.to, a.err = time.Now(), err
@@ -81,6 +83,7 @@ func (wk *worker) Add(ctx context.Context, r status.Record) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	kept, err := true, error(nil)
 	if wk.w.add != nil {
 		kept, err = wk.w.add(r)

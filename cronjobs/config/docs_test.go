@@ -29,6 +29,7 @@ func documentation(t *testing.T) (sections [][]string, descriptions map[string]s
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	descriptions = make(map[string]string)
 	var title, column string
 	for line := range strings.Lines(string(data)) {
@@ -72,10 +73,12 @@ func TestDocumentationIsTrue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, rest, _ := strings.Cut(string(data), "backs something up:\n\n")
 	block, rest, _ := strings.Cut(rest, "\n\n`")
 	example := strings.ReplaceAll(block, "\n    ", "\n")
 	example = strings.TrimPrefix(example, "    ") + "\n"
+
 	file, err := config.ReadData("config.yaml", []byte(example), world)
 	if err != nil {
 		t.Fatalf("read the example: %v\n%s", err, example)
@@ -86,6 +89,7 @@ func TestDocumentationIsTrue(t *testing.T) {
 	if jobs := file.Clusters[0].Jobs; len(jobs) != 1 {
 		t.Fatalf("the example has %d jobs, want 1:\n%s", len(jobs), example)
 	}
+
 	_, rest, _ = strings.Cut(rest, "    config.yaml")
 	want, _, _ := strings.Cut("config.yaml"+rest, "\n")
 	_, err = config.ReadData("config.yaml", []byte(strings.Replace(example, "{schedule", "{shedule", 1)), world)
@@ -128,10 +132,12 @@ func TestExampleHasAllKeys(t *testing.T) {
 	if got := jobsOf(file.Clusters[1]); !strings.Contains(got, "snapshot 0 */6 * * * 1h0m0s 30m0s") || strings.Contains(got, "rehearse") {
 		t.Errorf("jobs of its second cluster are %s", got)
 	}
+
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// A key in use is followed by a colon. One that is commented out is a whole word of a comment.
 	var used, commented []byte
 	for line := range bytes.Lines(data) {
@@ -139,6 +145,7 @@ func TestExampleHasAllKeys(t *testing.T) {
 		used, commented = append(used, code...), append(commented, comment...)
 		used, commented = append(used, '\n'), append(commented, '\n')
 	}
+
 	for _, section := range config.Keys() {
 		for _, key := range section[1:] {
 			inUse := regexp.MustCompile(`(?m)(^|[\s{-])` + key + `:`).Match(used)

@@ -28,6 +28,7 @@ func (s *shape) schema(descriptions map[string]string) map[string]any {
 	properties := make(map[string]any)
 	schema := map[string]any{"type": "object", "additionalProperties": false, "properties": properties}
 	var required []string
+
 	for _, k := range s.keys {
 		of := s.name
 		if of == defaultsShape {
@@ -40,6 +41,7 @@ func (s *shape) schema(descriptions map[string]string) map[string]any {
 			required = append(required, k.name)
 		}
 	}
+
 	if required != nil {
 		schema["required"] = required
 	}

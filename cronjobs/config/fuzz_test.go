@@ -83,6 +83,7 @@ defaults:
 		}
 		fmt.Fprintf(&text, "    %s: {schedule: \"%d 2 * * *\", jitter: 5m}\n", job, i)
 	}
+
 	text.WriteString("clusters:\n")
 	for i := range count {
 		fmt.Fprintf(&text, "- name: c%d\n  endpoints: [\n    https://10.0.%d.%d:2379,\n    https://10.1.%d.%d:2379,\n  ]\n  jobs:\n    snapshot: {schedule: \"%d * * * *\"}\n",

@@ -34,6 +34,7 @@ func TestSmallestFile(t *testing.T) {
 	expect.Equal(t, "listen address", file.Server.Listen, "")
 	expect.Equal(t, "spool directory", file.SpoolDir, "")
 	expect.Equal(t, "webhooks", file.Webhooks, nil)
+
 	if len(file.Clusters) != 1 {
 		t.Fatalf("there are %d clusters", len(file.Clusters))
 	}
@@ -45,11 +46,13 @@ func TestSmallestFile(t *testing.T) {
 	expect.Equal(t, "rehearsal with Kubernetes", c.Rehearsal.Kubernetes, false)
 	expect.Equal(t, "local member", c.Local, "")
 	expect.Equal(t, "user", c.User, "")
+
 	if len(c.Stores) != 1 {
 		t.Fatalf("got %d stores, want 1: %+v", len(c.Stores), c.Stores)
 	}
 	expect.Equal(t, "store URL", c.Stores[0].URL, "s3://backups/etcd?region=eu-central-1")
 	expect.Equal(t, "access key", c.Stores[0].AccessKey, "")
+
 	if len(c.Jobs) != 1 {
 		t.Fatalf("got %d jobs, want 1: %+v", len(c.Jobs), c.Jobs)
 	}
@@ -61,6 +64,7 @@ func TestSmallestFile(t *testing.T) {
 	if next.Format(time.TimeOnly) != "07:00:00" {
 		t.Errorf("the next slot is %v", next)
 	}
+
 	if refs := file.References(); len(refs) != 0 {
 		t.Errorf("it refers to %v", refs)
 	}
@@ -75,6 +79,7 @@ func TestDefaultsAreTaken(t *testing.T) {
 	expect.Equal(t, "key", c.Key, dir+"client.key")
 	expect.Equal(t, "user", c.User, "root")
 	expect.Equal(t, "password", c.Password.Reveal(), "hunter2")
+
 	berlin, _ := time.LoadLocation("Europe/Berlin")
 	if want := (retention.Policy{Last: 3, Daily: 14, Within: 36 * time.Hour, Location: c.Keep.Location}); c.Keep != want || c.Keep.Location.String() != berlin.String() {
 		t.Errorf("it keeps %+v", c.Keep)
@@ -87,6 +92,7 @@ func TestDefaultsAreTaken(t *testing.T) {
 	} else if diff := cmp.Diff(map[string]string{"m1": "a", "m2": "b"}, c.Zones); diff != "" {
 		t.Errorf("zones (-want +got):\n%s", diff)
 	}
+
 	if got := jobsOf(c); got != "snapshot 0 * * * * 5m0s 30m0s, rehearse @weekly 0s 12h0m0s, prune 30 2 * * * 0s 1h0m0s, health @every 1m 0s 1m0s" {
 		t.Errorf("its jobs are %s", got)
 	}
@@ -104,6 +110,7 @@ func TestClusterOverridesKeyByKey(t *testing.T) {
 	if c.User != "root" || c.Password.Reveal() != "hunter2" {
 		t.Errorf("it logs in as %s", c.User)
 	}
+
 	if diff := cmp.Diff(map[string]string{"n1": "x"}, c.Zones); diff != "" {
 		t.Errorf("zones are merged (-want +got):\n%s", diff)
 	}
@@ -113,12 +120,14 @@ func TestClusterOverridesKeyByKey(t *testing.T) {
 	if len(c.Encryption.Recipients) != 0 || !reflect.DeepEqual(c.Encryption.IdentityFiles, []string{"testdata/right/id"}) {
 		t.Errorf("it encrypts by %+v", c.Encryption)
 	}
+
 	if want := (retention.Policy{Last: 3, Weekly: 8, Within: 36 * time.Hour, Location: c.Keep.Location}); c.Keep != want {
 		t.Errorf("it keeps %+v", c.Keep)
 	}
 	if c.Rehearsal != (config.Rehearsal{Members: 1, Kubernetes: true}) || c.Sample != 0.2 {
 		t.Errorf("it rehearses %+v", c.Rehearsal)
 	}
+
 	if got := jobsOf(c); got != "snapshot 0 * * * * 10m0s 30m0s, verify @daily 0s 24h0m0s, health @every 1m 0s 1m0s" {
 		t.Errorf("its jobs are %s", got)
 	}
@@ -169,16 +178,19 @@ func TestTexts(t *testing.T) {
 			t.Errorf("header %s is %q, want %q", name, got, want)
 		}
 	}
+
 	expect.Equal(t, "listen address", file.Server.Listen, "unix:///run/etcdha.sock")
 	expect.Equal(t, "token file", file.Server.TokenFile, "testdata/right/token")
 	expect.Equal(t, "spool directory", file.SpoolDir, "testdata/right/spool")
 	expect.Equal(t, "concurrency", file.Concurrency, 12)
+
 	store := file.Clusters[0].Stores[0]
 	expect.Equal(t, "store name", store.Name, "1.10")
 	expect.Equal(t, "store URL", store.URL, "s3://backups/etcd")
 	expect.Equal(t, "access key", store.AccessKey, "AKIA")
 	expect.Equal(t, "secret key", store.SecretKey.Reveal(), "hunter2")
 	expect.Equal(t, "session token", store.SessionToken.Reveal(), "hunter2")
+
 	a, b := file.Clusters[0], file.Clusters[1]
 	expect.Equal(t, "first cluster: name", a.Name, "1.10")
 	expect.Equal(t, "first cluster: user", a.User, "0123")

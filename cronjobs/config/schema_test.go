@@ -49,6 +49,7 @@ func TestSchemaInAnEditor(t *testing.T) {
 		}
 		return schema.Validate(file)
 	}
+
 	valid, err := filepath.Glob("testdata/right/*.yaml")
 	if err != nil || len(valid) == 0 {
 		t.Fatal(valid, err)
@@ -62,6 +63,7 @@ func TestSchemaInAnEditor(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
+
 	for wrong, where := range map[string]string{
 		"clusters: [{name: a, endpoint: [x]}]":                                  "'endpoint'",
 		"clusters: [{endpoints: [a]}]":                                          "'name'",
@@ -74,6 +76,7 @@ func TestSchemaInAnEditor(t *testing.T) {
 			t.Errorf("%q gives %v, want an error about %s", wrong, err, where)
 		}
 	}
+
 	if err := validate([]byte("concurrency: ${JOBS}\nclusters: []\ndefaults: {rehearsal: {kubernetes: \"${ALSO}\"}}")); err != nil {
 		t.Errorf("variables are refused: %v", err)
 	}

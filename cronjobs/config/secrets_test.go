@@ -41,6 +41,7 @@ func TestSecretsArePrintedNowhere(t *testing.T) {
 		}
 		all.WriteString(out.String())
 	}
+
 	hex := fmt.Sprintf("%x", "hunter2")
 	if text := strings.ToLower(all.String()); strings.Contains(text, "hunter2") || strings.Contains(text, hex) {
 		t.Error("a secret is printed")
@@ -69,6 +70,7 @@ func TestReferencesWithoutSecrets(t *testing.T) {
 			t.Errorf("%s: references without the secrets (-want +got):\n%s", path, diff)
 		}
 	}
+
 	var lines []string
 	for _, ref := range read(t, "testdata/right/texts.yaml", without).References() {
 		lines = append(lines, fmt.Sprintf("%d %s %s", ref.Line, ref.Kind, filepath.Base(ref.Name)))
@@ -78,6 +80,7 @@ func TestReferencesWithoutSecrets(t *testing.T) {
 	if got := strings.Join(lines, ", "); got != want {
 		t.Errorf("references are\n%s\nwant\n%s", got, want)
 	}
+
 	lines = nil
 	for _, ref := range read(t, "testdata/right/defaults.yaml", without).References() {
 		lines = append(lines, fmt.Sprintf("%d %s %s", ref.Line, ref.Kind, ref.Name))
@@ -107,6 +110,7 @@ clusters:
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	refs := read(t, path, config.Options{ReadFile: func(string) ([]byte, error) { return []byte("other"), nil }}).References()
 	want := []config.Reference{{Kind: config.Literal, Name: "defaults.auth.password", Line: 3}, {Kind: config.SecretFile, Name: filepath.Join(dir, "password"), Line: 7}}
 	if diff := cmp.Diff(want, refs); diff != "" {
@@ -155,6 +159,7 @@ clusters:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	a, b := file.Stores[0], file.Stores[1]
 	if diff := cmp.Diff(map[string]string{"connectionString": "AccountName=x;AccountKey=hunter2+/=="}, a.Secrets()); diff != "" {
 		t.Errorf("secrets (-want +got):\n%s", diff)
@@ -162,6 +167,7 @@ clusters:
 	if printed := fmt.Sprintf("%v %#v", a, a); strings.Contains(printed, "hunter2") {
 		t.Errorf("the store is printed as %s", printed)
 	}
+
 	want := []config.Reference{{Kind: config.Literal, Name: "stores.a.connectionString", Line: 2}, {Kind: config.PlainFile, Name: "/etc/etcdha/azure.pem", Line: 3}}
 	if !slices.Contains(b.Files(), want[1].Name) {
 		t.Errorf("references are %+v and files %q, want %+v", file.References(), b.Files(), want)

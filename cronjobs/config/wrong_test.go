@@ -79,6 +79,7 @@ func checkErrors(t *testing.T, err error) {
 	if !errors.Is(err, fail.ErrUsage) {
 		t.Fatalf("got the error %v, want %v", err, fail.ErrUsage)
 	}
+
 	for i, one := range all {
 		if one.What == "" || one.Fix == "" {
 			t.Errorf("got %+v, want both a problem and a fix", one)

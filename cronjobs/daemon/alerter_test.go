@@ -322,6 +322,7 @@ func TestTwoClustersWithOneNameAreEachToldOnce(t *testing.T) {
 	staging := s.add("staging", "4")
 	staging.local = func(c *status.Cluster) { c.Active, c.Here = "staging", true }
 	s.run(time.Minute) // a restored copy, before its first backup
+
 	staging.local = func(c *status.Cluster) {
 		c.Active, c.Here = "staging", true
 		c.Stores[0].Namesakes = []status.Namesake{{Lineage: c.Latest(status.Listed).Lineage}}
@@ -329,6 +330,7 @@ func TestTwoClustersWithOneNameAreEachToldOnce(t *testing.T) {
 	}
 	s.change = func(c *status.Cluster) { c.Stores[0].Namesakes = []status.Namesake{{Lineage: c.ID + "-0000beef"}} }
 	s.run(time.Minute, "cp1 notice backups", "staging notice backups")
+
 	cp1.isDead, s.active = true, "cp2"
 	for range forgetAfter/remindAfter + 1 {
 		cp2.restart()
@@ -338,6 +340,7 @@ func TestTwoClustersWithOneNameAreEachToldOnce(t *testing.T) {
 	if len(cp2.repeated) > 0 {
 		t.Errorf("Alertmanager got %q", cp2.repeated)
 	}
+
 	staging.isDead, s.change = true, healthy
 	s.run(10 * time.Minute)
 }
@@ -436,6 +439,7 @@ func TestTheRecordAcceptsOneOfTwoWriters(t *testing.T) {
 		options: jobs.Options{Random: rand.Reader, Now: now, Log: slog.New(slog.DiscardHandler)},
 	}
 	second := first
+
 	var want []alert
 	for version := range keptStates + 3 {
 		for _, r := range []*alertRecord{&first, &second} {
@@ -450,6 +454,7 @@ func TestTheRecordAcceptsOneOfTwoWriters(t *testing.T) {
 			t.Fatalf("the second write: %v", err)
 		}
 	}
+
 	if got := len(first.listed["b"]); got != keptStates {
 		t.Errorf("%d states are kept", got)
 	}

@@ -22,6 +22,7 @@ func TestFileThatHangs(t *testing.T) {
 	}
 	w := &configWatch{path: pipe, files: fileReader{now: time.Now}, sums: map[string]contentSum{pipe: {1}}}
 	w.files.startRead(pipe).started = time.Now().Add(-fileWait)
+
 	for range 3 {
 		if _, err := w.files.read(pipe); !errors.Is(err, errHangs) || fail.Hint(err) == "" {
 			t.Errorf("error: %v", err)
@@ -30,6 +31,7 @@ func TestFileThatHangs(t *testing.T) {
 			t.Error("the hanging file counts as changed")
 		}
 	}
+
 	pending := w.files.startRead(pipe)
 	write, err := os.OpenFile(pipe, os.O_WRONLY, 0)
 	if err != nil {
@@ -50,6 +52,7 @@ func TestFileIsMountedAgain(t *testing.T) {
 	if err := syscall.Mkfifo(name, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	clock := time.Now()
 	w := &configWatch{path: name, files: fileReader{now: func() time.Time { return clock }}, sums: map[string]contentSum{name: {1}}}
 	w.files.startRead(name)
@@ -62,10 +65,12 @@ func TestFileIsMountedAgain(t *testing.T) {
 		return err
 	})
 	defer server.Close()
+
 	clock = clock.Add(fileWait)
 	if w.changed() {
 		t.Error("the hanging file counts as changed")
 	}
+
 	if err := os.Rename(name, name+".detached"); err != nil {
 		t.Fatal(err)
 	}
@@ -102,6 +107,7 @@ func TestConfigWatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("config.yaml", `
 stores:
   s3: {url: "s3://backups/etcd?region=eu-central-1", accessKey: A, secretKeyFile: secret}
@@ -115,6 +121,7 @@ defaults:
 	if w.changed() {
 		t.Error("an unchanged invalid file counts as changed")
 	}
+
 	write("secret", "one\n")
 	write("s3-ca.crt", "")
 	write("recipients", "age1lggyhqrw2nlhcxprm67z43rta597azn8gknawjehu9d9dl0jq3yqqvfafg\n")
@@ -132,6 +139,7 @@ clusters:
   stores: [s3]
   jobs: {snapshot: {schedule: "@hourly"}}
 `)
+
 	for _, name := range []string{"config.yaml", "secret", "s3-ca.crt", "recipients"} {
 		before, err := w.read()
 		if err != nil {
@@ -140,6 +148,7 @@ clusters:
 		if w.changed() {
 			t.Errorf("a change was reported before %s was changed", name)
 		}
+
 		old, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			t.Fatal(err)
@@ -148,6 +157,7 @@ clusters:
 		if !w.changed() {
 			t.Errorf("the change of %s was not noticed", name)
 		}
+
 		after, err := w.read()
 		if err != nil {
 			t.Fatal(err)

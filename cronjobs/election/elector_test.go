@@ -26,6 +26,7 @@ func startThree(w *world) (first, second, third *host) {
 		byName[name] = w.host(name, w.voters[i])
 		w.start(byName[name])
 	}
+
 	for len(names) > 0 {
 		name := election.Prefer("production", names)
 		first, second, third = second, third, byName[name]
@@ -37,6 +38,7 @@ func startThree(w *world) (first, second, third *host) {
 		}
 		names = left
 	}
+
 	time.Sleep(settled)
 	w.expect(first, false)
 	return first, second, third

@@ -36,6 +36,7 @@ func (p *process) ask(ctx context.Context, effect func()) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
+
 	travel := func() error {
 		p.mu.Lock()
 		cut, slow := p.cut, p.slow
@@ -57,6 +58,7 @@ func (p *process) ask(ctx context.Context, effect func()) error {
 			return p.gate()
 		}
 	}
+
 	if err := travel(); err != nil {
 		return err
 	}
@@ -130,6 +132,7 @@ func (p *process) take(ctx context.Context, name string) (election.Lock, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	renewal, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l := &lock{p: p, name: name, key: made, deadline: begin.Add(lease), stop: stop}
 	p.w.running.Go(func() { l.keep(renewal) })
@@ -238,6 +241,7 @@ func (p *process) Attending(ctx context.Context) (a election.Attendance, err err
 	if before != nil {
 		before()
 	}
+
 	self := p.who()
 	err = p.ask(ctx, func() {
 		a = election.Attendance{Voters: p.w.voters, Self: &self, Alarmed: p.w.alarm}
@@ -252,6 +256,7 @@ func (p *process) Attending(ctx context.Context) (a election.Attendance, err err
 	if err != nil {
 		return election.Attendance{}, err
 	}
+
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
 	p.alarmed = p.alarmed || a.Alarmed

@@ -45,6 +45,7 @@ func (w *world) start(h *host) *process {
 	p := &process{host: h, ended: make(chan struct{})}
 	ctx, stop := context.WithCancel(w.t.Context())
 	p.stop = stop
+
 	p.elector = election.New(election.Options{
 		Cluster: "production", Self: h.self.Name, Registry: p, Idle: p.idle, Fit: p.fit, Due: p.isDue,
 		Stays: func() bool { return w.stays },
@@ -55,6 +56,7 @@ func (w *world) start(h *host) *process {
 		},
 		Now: time.Now, Log: slog.New(w.log),
 	})
+
 	h.mu.Lock()
 	h.now = p
 	h.mu.Unlock()
@@ -186,6 +188,7 @@ func (p *process) lead(ctx context.Context, t election.Term) {
 	stop := p.w.lingers()
 	p.w.begin(own)
 	defer p.w.end(own)
+
 	var ended time.Time
 	for {
 		if p.gate() != nil {
@@ -197,6 +200,7 @@ func (p *process) lead(ctx context.Context, t election.Term) {
 		if !ended.IsZero() && time.Since(ended) >= stop {
 			return
 		}
+
 		over, asked := own.ended(), time.Now()
 		err := t.MayAct()
 		if err == nil && over {

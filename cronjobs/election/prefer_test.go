@@ -30,6 +30,7 @@ func TestClustersSpread(t *testing.T) {
 			t.Errorf("%s prefers %s or %s, depending on the order", cluster, was, other)
 		}
 	}
+
 	for _, name := range names {
 		if n := before[name]; n < 60 || n > 140 {
 			t.Errorf("%s has %d of 300", name, n)
@@ -38,6 +39,7 @@ func TestClustersSpread(t *testing.T) {
 	if n := after["cp-1"]; n < before["cp-3"]/4 || n > before["cp-3"]*3/4 {
 		t.Errorf("%d clusters of cp-3, of which %d move to cp-1", before["cp-3"], n)
 	}
+
 	if name := election.Prefer("production", nil); name != "" {
 		t.Errorf("without instances: %q", name)
 	}
@@ -50,6 +52,7 @@ func TestActs(t *testing.T) {
 		return election.Instance{Name: name, Member: member}
 	}
 	list := func(l ...election.Instance) []election.Instance { return l }
+
 	for _, c := range []struct {
 		name string
 		list []election.Instance
@@ -80,6 +83,7 @@ func TestActs(t *testing.T) {
 			t.Errorf("%s: %t", c.name, acts)
 		}
 	}
+
 	left := in("a", 10)
 	if election.Acts(election.Attendance{Instances: list(left), Voters: []uint64{10}, Self: &left}, false, 2) {
 		t.Error("acts by the entry of the previous process")

@@ -27,6 +27,7 @@ func story(t *testing.T, seed uint64) {
 	w.lazy = r.IntN(2) == 0
 	count := 2 + r.IntN(3)
 	members := [][]uint64{{22, 11, 33, 0}, {0, 0, 0, 0}, {44, 0, 22, 33}}[r.IntN(3)]
+
 	var names []string
 	for i := range count {
 		name := fmt.Sprintf("cp-%d", i+1)
@@ -34,10 +35,12 @@ func story(t *testing.T, seed uint64) {
 		w.start(w.host(name, members[i]))
 		sleepUpTo(r, 20*time.Second)
 	}
+
 	for range 5 + r.IntN(15) {
 		w.befall(r, w.hosts[r.IntN(count)])
 		sleepUpTo(r, []time.Duration{time.Second, 5 * time.Second, 40 * time.Second}[r.IntN(3)])
 	}
+
 	w.note("the failures end")
 	w.setAlarm(false)
 	w.setQuorum(true)
@@ -51,6 +54,7 @@ func story(t *testing.T, seed uint64) {
 	w.mu.Lock()
 	w.lazy = false
 	w.mu.Unlock()
+
 	time.Sleep(12 * lease) // two terms may be slow to stop
 	if name, unlocked := w.active(); name != election.Prefer("production", names) || unlocked {
 		t.Errorf("in the end %q is active (unlocked: %t):\n%s", name, unlocked, w.diary.String())

@@ -64,10 +64,12 @@ func newWorld(t *testing.T, seed uint64, voters ...uint64) *world {
 func (w *world) begin(t *term) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.notes("%s begins a term (unlocked: %t)", t.host.self.Name, t.unlocked)
 	t.lazy = w.lazy
 	entry := w.keys[t.host.self.Name]
 	t.unknown = t.unlocked && (entry == nil || time.Since(entry.made) < lease)
+
 	for other := range w.terms {
 		if w.crossed(other, t) {
 			other.unaware = true
@@ -85,6 +87,7 @@ func (w *world) begin(t *term) {
 			w.fault("%s begins a term while %s is active", t.host.self.Name, other.host.self.Name)
 		}
 	}
+
 	w.terms[t] = true
 	t.host.alarmed = t.host.alarmed && t.unlocked
 	if !t.unlocked {
@@ -139,6 +142,7 @@ func (w *world) act(t *term, asked time.Time) {
 	if t.doubled && (w.acting == nil || w.acting.unlocked) {
 		return // two instances without a lock may act, but not one without and one with a lock
 	}
+
 	if w.over[t] {
 		w.fault("%s acts, although %s has acted since", t.host.self.Name, w.acting.host.self.Name)
 	}
@@ -148,6 +152,7 @@ func (w *world) act(t *term, asked time.Time) {
 		}
 		w.over[w.acting] = true
 	}
+
 	w.acting, w.acted = t, time.Now()
 }
 

@@ -32,6 +32,7 @@ func TestRecordCountsOnlyForItsClusterAndHost(t *testing.T) {
 	f, urls := newFinder(t), []string{etcdtest.Start(t, func(*embed.Config) {})}
 	id, err := f.clusterAt(t.Context(), plain, urls[0])
 	expect.NoError(t, err)
+
 	for name, c := range map[string]struct {
 		saved record
 		want  []string
@@ -46,6 +47,7 @@ func TestRecordCountsOnlyForItsClusterAndHost(t *testing.T) {
 			t.Errorf("%s: found %q, want %q", name, got, c.want)
 		}
 	}
+
 	expect.NoError(t, os.Remove(f.path()))
 	expect.NoError(t, syscall.Mkfifo(f.path(), 0o600))
 	if got := f.knownMembers(plain); got.URLs != nil {
@@ -56,6 +58,7 @@ func TestRecordCountsOnlyForItsClusterAndHost(t *testing.T) {
 func TestRecordOfAnotherUser(t *testing.T) {
 	need.Root(t, "test")
 	f := newFinder(t)
+
 	for _, c := range []struct {
 		url    string
 		etcd   etcdclient.Config
@@ -72,6 +75,7 @@ func TestRecordOfAnotherUser(t *testing.T) {
 			t.Errorf("%+v: recalled %v", c, got)
 		}
 	}
+
 	expect.NoError(t, os.Chown(filepath.Dir(f.path()), os.Geteuid()+1, -1))
 	if writeRecord(f.path(), record{}) == nil {
 		t.Error("root has replaced the record of the service")

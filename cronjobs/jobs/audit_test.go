@@ -45,11 +45,13 @@ func fakeAPIServer(t *testing.T) string {
 		_, _ = io.WriteString(w, answer) // the client reports a lost connection
 	}))
 	t.Cleanup(server.Close)
+
 	config := clientcmdapi.NewConfig()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	config.Clusters["c"] = &clientcmdapi.Cluster{Server: server.URL, CertificateAuthorityData: ca}
 	config.Contexts["c"] = &clientcmdapi.Context{Cluster: "c"}
 	config.CurrentContext = "c"
+
 	file := filepath.Join(t.TempDir(), "config")
 	if err := clientcmd.WriteToFile(*config, file); err != nil {
 		t.Fatal(err)
@@ -146,6 +148,7 @@ func TestAuditOfWeeklyBackups(t *testing.T) {
 	w.config.Jobs = []config.Job{{Name: jobname.Snapshot, Schedule: weekly}, {Name: jobname.Verify, Schedule: weekly}}
 	w.save(1)
 	w.mustDo(jobname.Verify, w.slot())
+
 	for _, c := range []struct {
 		after time.Duration
 		want  string

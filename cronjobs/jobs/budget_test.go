@@ -72,6 +72,7 @@ func TestBudgetReplaysOnlyThePromisedMoments(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	w.config.Capture, w.config.Keep.Moments, w.config.Budget.Verify = []string{"local"}, 90*time.Minute, 1
+
 	for range 5 {
 		w.advance(time.Hour)
 		w.save(1)
@@ -79,9 +80,11 @@ func TestBudgetReplaysOnlyThePromisedMoments(t *testing.T) {
 		c.write("local")
 		c.stop()
 	}
+
 	if summary := w.mustDo(jobname.Verify, w.slot()); !strings.Contains(summary, " 3 revisions replayed") {
 		t.Errorf("with a budget: %s", summary)
 	}
+
 	w.config.Budget.Verify = 0
 	if summary := w.mustDo(jobname.Verify, w.slot()); !strings.Contains(summary, " 5 revisions replayed") {
 		t.Errorf("without a budget: %s", summary)

@@ -93,6 +93,7 @@ func TestStoreHangsDuringSave(t *testing.T) {
 	w.hangsSoon("hung")
 	b := w.hang("hung")
 	worker := w.worker()
+
 	for i := range 3 { // the first worker makes the call that hangs; the others are as after a reload
 		slot := w.slot()
 		summary, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, nil))
@@ -111,17 +112,20 @@ func TestStoreHangsDuringSave(t *testing.T) {
 			t.Errorf("seen: %+v", s)
 		}
 	}
+
 	if n := b.calls.Load(); n != 0 || len(b.reached) != 1 {
 		t.Errorf("%d calls while it hung, of which %d hang", n, len(b.reached))
 	}
 	if ids := w.ids("sound"); len(ids) != 3 {
 		t.Errorf("in sound %q", ids)
 	}
+
 	left, err := os.ReadDir(w.spool)
 	w.must(err)
 	if len(left) != 0 {
 		t.Errorf("spool: %v", left)
 	}
+
 	w.recovers(b)
 	w.stores.openStore = OpenStore
 	if summary := w.mustDo(jobname.Snapshot, w.slot()); !strings.Contains(summary, "in hung and sound,") {
@@ -136,6 +140,7 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 	w := newWorld(t, 1, "hung", "sound")
 	w.stores.grace = 100 * time.Millisecond
 	b := w.hang("hung")
+
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go func() {
@@ -149,6 +154,7 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 		}
 		cancel()
 	}()
+
 	summary, err := w.worker().Do(ctx, runOf(jobname.Snapshot, w.slot(), nil))
 	expect.ErrorIs(t, err, context.Canceled)
 	expect.Contains(t, err, "store hung: store unavailable: an earlier request has been hanging since ")
@@ -156,6 +162,7 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 	if !strings.Contains(summary, "in sound,") {
 		t.Errorf("summary %q", summary)
 	}
+
 	w.recovers(b)
 }
 

@@ -169,12 +169,14 @@ func TestBackupsOfACapture(t *testing.T) {
 	asked := w.now()
 	w.save(1)
 	worker := w.worker()
+
 	for _, newLineage := range []bool{false, true} {
 		for _, s := range worker.configured {
 			c := &storeCapture{Worker: worker, store: s, run: cronjobs.CaptureRun{MayAct: func() error { return nil }}}
 			w.must(c.save(t.Context(), asked, newLineage))
 		}
 	}
+
 	s3, local := w.backups("s3"), w.backups("local")
 	if len(s3) != 2 {
 		t.Fatalf("got %d backups in s3, want 2: %+v", len(s3), s3)
@@ -256,11 +258,13 @@ func TestObserveLog(t *testing.T) {
 		}
 		return nil
 	}})
+
 	c := w.capture(w.worker())
 	for range 3 {
 		c.write("local")
 	}
 	c.stop()
+
 	worker := w.worker()
 	var got []string
 	for _, pause := range []time.Duration{0, 3 * time.Minute, 3 * time.Minute, time.Minute} {
@@ -272,6 +276,7 @@ func TestObserveLog(t *testing.T) {
 	if want := "2 false, 0 false, 1 true, 1 true"; strings.Join(got, ", ") != want { // the first also asks for a restore
 		t.Errorf("reads, and whether it is behind: %q, want %s", got, want)
 	}
+
 	w.must(os.Remove(w.file("local", "/log/000000000002")))
 	if s := worker.Observe(t.Context()).Stores[0]; !strings.Contains(s.Log.Damage, "log/000000000002 is missing") {
 		t.Errorf("without a segment: %+v", s)

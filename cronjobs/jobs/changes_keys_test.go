@@ -23,11 +23,13 @@ func TestMissingKeyOfChangesBecomesADanger(t *testing.T) {
 	w.must(os.WriteFile(identity, []byte(key.String()), 0o600))
 	w.config.Encryption = config.Encryption{Recipients: []string{key.Recipient().String()}, IdentityFiles: []string{identity}}
 	w.config.Capture, w.config.WithFiles = []string{"local"}, []string{identity}
+
 	worker := w.worker()
 	c := w.capture(worker)
 	c.write("local")
 	w.put("/registry/secrets/shop/password", "k8s:enc:aescbc:v1:new:sealed")
 	c.write("local")
+
 	summary, err := worker.rehearse(t.Context(), cronjobs.Run{Slot: w.slot()})
 	w.must(err)
 	if seen := (status.Cluster{Observation: worker.Observe(t.Context())}); !seen.Encryption().LacksKeys {

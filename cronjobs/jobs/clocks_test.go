@@ -106,6 +106,7 @@ func TestReportsDatedInTheFuture(t *testing.T) {
 			Kind: kind, Time: tomorrow, Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: snapshot.Match}},
 		}))
 	}
+
 	slot := w.slot()
 	for range 2 { // the second run has nothing to do
 		w.mustDo(jobname.VerifySample, slot)
@@ -114,6 +115,7 @@ func TestReportsDatedInTheFuture(t *testing.T) {
 	if got, want := w.reports("local", id), []string{"rehearsal.json", "verification.json", "rehearsal.json", "stored-verification.json"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("reports %q, want %q", got, want)
 	}
+
 	w.mustDo(jobname.Verify, slot)
 	w.mustDo(jobname.Verify, slot)
 	if n := len(w.reports("local", id)); n != 4 { // a rehearsal also stores a verification
@@ -213,6 +215,7 @@ func TestKeyMismatch(t *testing.T) {
 	own := w.signKeys()
 	w.log.WriteString("another seed")
 	other := w.signKeys()
+
 	for name, c := range map[string]struct {
 		encryption config.Encryption
 		refused    string

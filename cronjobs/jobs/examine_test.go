@@ -35,15 +35,18 @@ func TestSamplesTakeTurns(t *testing.T) {
 		}
 		return at
 	}
+
 	summary := w.mustDo(jobname.VerifySample, w.slot())
 	if got := looked(); !reflect.DeepEqual(got, []int{1, 1, 0, 1}) || !strings.HasPrefix(summary, "local: 3 of 4 backups, ") {
 		t.Errorf("first sample: %v, %q", got, summary)
 	}
+
 	slot := w.slot()
 	w.mustDo(jobname.VerifySample, slot)
 	if got := looked(); !reflect.DeepEqual(got, []int{2, 1, 1, 2}) {
 		t.Errorf("second sample: %v", got)
 	}
+
 	summary = w.mustDo(jobname.VerifySample, slot) // another attempt for the same slot has nothing to do
 	if want := "local: nothing left to verify: 3 of 4 backups had already been checked after " +
 		slot.UTC().Format(time.RFC3339) + ", the scheduled time of this run"; summary != want {
@@ -52,6 +55,7 @@ func TestSamplesTakeTurns(t *testing.T) {
 	if got := looked(); !reflect.DeepEqual(got, []int{2, 1, 1, 2}) {
 		t.Errorf("second attempt: %v", got)
 	}
+
 	for _, b := range w.backups("local")[1:3] {
 		r, err := w.openStore("local").LatestReport(t.Context(), b, snapshot.ReportVerification)
 		if err != nil {
@@ -115,11 +119,13 @@ func TestSampleNamesDamageAgain(t *testing.T) {
 	w.flip(w.file("local", ids[0], "db.zst"))
 	w.flip(w.file("local", ids[2], "db.zst"))
 	slot := w.slot()
+
 	away := w.dirs["s3"] + ".away"
 	w.must(os.Rename(w.dirs["s3"], away))
 	if _, err := w.do(jobname.VerifySample, slot); !errors.Is(err, storage.ErrUnavailable) || !errors.Is(err, fail.ErrVerification) {
 		t.Errorf("first attempt: %v", err)
 	}
+
 	w.must(os.Rename(away, w.dirs["s3"]))
 	for range 2 {
 		_, err := w.do(jobname.VerifySample, slot)
@@ -140,6 +146,7 @@ func TestVerifyResumes(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	ids := w.save(3)
 	slot := w.slot()
+
 	ctx, cancel := context.WithCancel(t.Context())
 	v := w.openStore("local")
 	worker := w.worker()
@@ -151,10 +158,12 @@ func TestVerifyResumes(t *testing.T) {
 		}
 		return worker.verifyFully(ctx, v, b)
 	}}
+
 	e.examineAll(ctx, w.backups("local"))
 	if e.done != 1 || looked != 2 {
 		t.Fatalf("%d done of %d", e.done, looked)
 	}
+
 	if summary := w.mustDo(jobname.Verify, slot); !strings.HasPrefix(summary, "local: 2 of 3 backups, ") {
 		t.Errorf("summary %q", summary)
 	}
@@ -189,12 +198,14 @@ func TestRehearse(t *testing.T) {
 	w := newWorld(t, 3, "s3", "local")
 	ids := w.save(2)
 	slot := w.slot()
+
 	summary := w.mustDo(jobname.Rehearse, slot)
 	for _, want := range []string{"s3: " + ids[1] + " restored and compared in ", "local: " + ids[1] + " restored and compared in "} {
 		if !strings.Contains(summary, want) {
 			t.Errorf("the summary %q does not contain %q", summary, want)
 		}
 	}
+
 	r, err := w.openStore("s3").LatestReport(t.Context(), w.backups("s3")[1], snapshot.ReportRehearsal)
 	expect.NoError(t, err)
 	expect.Equal(t, "passed", r.Passed, true)
@@ -203,10 +214,12 @@ func TestRehearse(t *testing.T) {
 			t.Errorf("the rehearsal did not reach %s: %+v", stage, r)
 		}
 	}
+
 	earlier := ids[1] + " was already rehearsed in an earlier attempt"
 	if again := w.mustDo(jobname.Rehearse, slot); again != "s3: "+earlier+"; local: "+earlier {
 		t.Errorf("again %q", again)
 	}
+
 	w.flip(w.file("local", ids[1], "db.zst"))
 	if _, err := w.do(jobname.Rehearse, w.slot()); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "store local: backup "+ids[1]) {
 		t.Errorf("damaged: %v", err)
@@ -220,11 +233,13 @@ func TestRehearse(t *testing.T) {
 func TestRehearsalLogsAreReplaced(t *testing.T) {
 	w := newStoresWorld(t, "s3", "local")
 	worker := w.worker()
+
 	for i, store := range []string{"s3", "local", "s3"} {
 		log := filepath.Join(w.spool, fmt.Sprintf("etcdha-throwaway-%d-m1.log", i))
 		w.must(os.WriteFile(log, []byte(store+strconv.Itoa(i)), 0o600))
 		worker.keepLogs(store, []string{log})
 	}
+
 	left, err := os.ReadDir(w.spool)
 	w.must(err)
 	var names []string

@@ -159,6 +159,7 @@ func TestStoreIsNotMounted(t *testing.T) {
 	if s := worker.Observe(t.Context()).Stores[0]; s.Err != "" || len(s.Backups) != 1 {
 		t.Fatalf("%+v", s)
 	}
+
 	dir := w.dirs["local"]
 	w.must(os.Rename(dir, dir+"-away"))
 	s := worker.Observe(t.Context()).Stores[0]
@@ -171,11 +172,13 @@ func TestStoreIsNotMounted(t *testing.T) {
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the directory was created: %v", err)
 	}
+
 	w.must(os.Mkdir(dir, 0o700))
 	s = worker.Observe(t.Context()).Stores[0]
 	expect.Contains(t, s.Err, "it is empty, but had 1 backup")
 	expect.Contains(t, s.Hint, "mounted")
 	expect.Equal(t, "backups shown for the empty directory", len(s.Backups), 1)
+
 	w.must(os.Remove(dir))
 	w.must(os.Rename(dir+"-away", dir))
 	if s = worker.Observe(t.Context()).Stores[0]; s.Err != "" {
@@ -202,6 +205,7 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 		}
 		return nil
 	}})
+
 	slow.Store(&ids[2])
 	worker := w.worker()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -212,10 +216,12 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 		asked.Range(func(any, any) bool { all++; return true })
 		return wait.That(all == len(ids) && len(w.stores.reads) == 1, "%d of %d were requested, and %d reads are in progress", all, len(ids), len(w.stores.reads))
 	})
+
 	cancel()
 	if s := <-done; s.Err == "" || !s.Read.IsZero() {
 		t.Errorf("interrupted refresh: %+v", s)
 	}
+
 	slow.Store(&ids[0])
 	wait.Until(w, "two backups are known", func(context.Context) error {
 		_, all := worker.configured[0].cache.contents()
@@ -235,6 +241,7 @@ func TestUnreadableReportKeepsProof(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	w.save(1)
 	w.mustDo(jobname.Verify, w.slot())
+
 	var down atomic.Bool
 	w.through("local", &faulty{open: func(_ context.Context, key string) error {
 		if down.Load() && strings.Contains(key, "/reports/") {
@@ -242,10 +249,12 @@ func TestUnreadableReportKeepsProof(t *testing.T) {
 		}
 		return nil
 	}})
+
 	worker := w.worker()
 	before := worker.Observe(t.Context()).Stores[0].Backups[0]
 	w.mustDo(jobname.VerifySample, w.slot()) // a new report, so that the backup is read again
 	down.Store(true)
+
 	s, all, _ := worker.backups(t.Context(), worker.configured[0])
 	expect.Equal(t, "rung", all[0].Rung, status.Verified)
 	expect.Equal(t, "time of the verification", all[0].Verified, before.Verified)
@@ -260,6 +269,7 @@ func TestUnreadableBackupOfTheSlot(t *testing.T) {
 	w := newWorld(t, 1, "s3", "local")
 	slot := w.slot()
 	w.mustDo(jobname.Snapshot, slot)
+
 	var down atomic.Bool
 	down.Store(true)
 	w.through("local", &faulty{open: func(_ context.Context, key string) error {
@@ -268,9 +278,11 @@ func TestUnreadableBackupOfTheSlot(t *testing.T) {
 		}
 		return nil
 	}})
+
 	if _, err := w.do(jobname.Snapshot, slot); !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "store local") {
 		t.Errorf("error %v", err)
 	}
+
 	down.Store(false)
 	w.mustDo(jobname.Snapshot, slot)
 	expect.Equal(t, "backups in s3", len(w.ids("s3")), 1)
@@ -283,12 +295,14 @@ func TestNoManifestAfterTerm(t *testing.T) {
 	w := newWorld(t, 1, "s3", "local")
 	slot := w.slot()
 	passive := func() error { return errPassive }
+
 	if _, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, passive)); !errors.Is(err, errPassive) {
 		t.Errorf("save: %v", err)
 	}
 	if n := len(w.ids("s3")) + len(w.ids("local")); n != 0 {
 		t.Errorf("%d manifests were written by saves", n)
 	}
+
 	both := w.config.Stores
 	w.config.Stores = both[:1]
 	w.mustDo(jobname.Snapshot, slot)

@@ -21,6 +21,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 		captures.write(store)
 	}
 	captures.stop()
+
 	worker := w.worker()
 	headline := func() string {
 		w.advance(time.Minute)
@@ -30,6 +31,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 	if got := headline(); strings.Contains(got, want) {
 		t.Fatalf("before the deletion: %s", got)
 	}
+
 	w.remove(w.keys("/log/")[1])
 	w.advance(logPeriod)
 	headline() // finds the damage
@@ -39,6 +41,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 			t.Errorf("after the deletion: %s", got)
 		}
 	}
+
 	client, bucket := w.server.Client(), new("backups")
 	versions, err := client.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: bucket})
 	w.must(err)
@@ -48,6 +51,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 		})
 		w.must(err)
 	}
+
 	headline()
 	if got := headline(); strings.Contains(got, want) {
 		t.Errorf("two minutes after the repair: %s", got)

@@ -23,6 +23,7 @@ func TestKeyFilesHang(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "verify.pem")
 	w.must(unix.Mkfifo(name, 0o600))
 	w.config.Encryption.VerifyKeyFiles = []string{name}
+
 	for _, want := range []string{"cluster production: read keys: timed out after 50ms",
 		"read keys: an earlier read has been hanging since "} {
 		_, err := New(w.config, w.options())
@@ -32,6 +33,7 @@ func TestKeyFilesHang(t *testing.T) {
 		}
 		expect.Contains(t, fail.Hint(err), "mount")
 	}
+
 	f, err := os.OpenFile(name, os.O_WRONLY, 0) // the mount answers again
 	w.must(err)
 	w.must(f.Close())

@@ -62,6 +62,7 @@ func TestSnapshotWaitsForDefragmentation(t *testing.T) {
 	lockFor := func(who string) func(context.Context) (membership.Lock, error) {
 		return func(ctx context.Context) (membership.Lock, error) { return client.Lock(ctx, w.config.Endpoints, who) }
 	}
+
 	lock := acquire(w, lockFor("somebody who defragments"))
 	beside := cronjobs.Run{Job: jobname.Snapshot, Slot: w.slot(), Beside: true}
 	if _, err := worker.Do(t.Context(), beside); err == nil || !strings.Contains(err.Error(), "somebody who defragments") {
@@ -70,6 +71,7 @@ func TestSnapshotWaitsForDefragmentation(t *testing.T) {
 	if _, err := worker.Do(t.Context(), cronjobs.Run{Job: jobname.Snapshot, Slot: w.slot()}); err != nil {
 		t.Errorf("by the active instance itself: %v", err)
 	}
+
 	w.must(lock.Release(t.Context()))
 	beside.Slot = w.slot()
 	_, err := worker.Do(t.Context(), beside)
@@ -192,6 +194,7 @@ func TestOnlyEndpointIsCutOff(t *testing.T) {
 	own := &pb.Member{ID: 1, Name: "m0"}
 	header := &pb.ResponseHeader{ClusterId: etcd.Header.ClusterId, MemberId: own.ID}
 	w.config.InsecureTransport = true
+
 	for _, others := range [][]*pb.Member{nil, etcd.Members} {
 		m := &cutOff{listed: &pb.MemberListResponse{Header: header, Members: append([]*pb.Member{own}, others...)}}
 		w.config.Endpoints = []string{serveMember(t, m)}

@@ -38,6 +38,7 @@ func TestPruneAsksBeforeEachRemoval(t *testing.T) {
 		}
 		return nil
 	}}
+
 	_, err := w.worker().Do(t.Context(), run)
 	if !errors.Is(err, errPassive) || errors.Is(err, fail.ErrUsage) {
 		t.Fatalf("error %v", err)
@@ -46,6 +47,7 @@ func TestPruneAsksBeforeEachRemoval(t *testing.T) {
 	if left != 7 {
 		t.Errorf("%d backups are left", left)
 	}
+
 	summary := w.mustDo(jobname.Prune, w.slot())
 	if summary != "s3: 1 backup removed, 2 left; local: 2 backups removed, 2 left" {
 		t.Errorf("summary %q", summary)
@@ -72,6 +74,7 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 		r := status.Record{Cluster: "production", Job: jobname.VerifySample, Slot: first.Add(time.Duration(i) * time.Hour), Passed: true}
 		w.must(w.worker().Add(t.Context(), r))
 	}
+
 	lineage := w.backups("local")[0].Cluster.Lineage
 	old := filepath.Join(w.dirs["local"], "production", lineage, "snapshots", "20261101T000000Z-r9-0000")
 	w.must(os.MkdirAll(old, 0o700))
@@ -79,6 +82,7 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 		w.must(os.WriteFile(name, []byte("half"), 0o600))
 		w.must(os.Chtimes(name, time.Now().Add(-48*time.Hour), time.Now().Add(-48*time.Hour)))
 	}
+
 	summary := w.mustDo(jobname.Prune, w.slot())
 	if !strings.HasPrefix(summary, "local: 0 backups removed, 1 left, 2 leftovers removed, 3 old job records removed") {
 		t.Errorf("summary %q", summary)
@@ -141,9 +145,11 @@ func TestPruneWithoutRule(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	w.save(2)
 	w.config.Keep = retention.Policy{Location: time.UTC}
+
 	if _, err := w.do(jobname.Prune, w.slot()); !errors.Is(err, fail.ErrUsage) {
 		t.Errorf("error %v", err)
 	}
+
 	// Nothing is removed either if the current lineage is not known.
 	w.config.Keep.Last = 1
 	all := w.backups("local")
@@ -151,6 +157,7 @@ func TestPruneWithoutRule(t *testing.T) {
 	other := strings.Replace(manifest, all[0].Cluster.Lineage, "abc-00000000", 1)
 	w.must(os.MkdirAll(filepath.Dir(other), 0o700))
 	w.must(os.Rename(manifest, other))
+
 	_, err := w.do(jobname.Prune, w.slot())
 	if err == nil || fail.Hint(err) != "on the command line, select a lineage with --cluster NAME/LINEAGE" {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))

@@ -19,13 +19,16 @@ func TestAStoreThatOnlyListsIsNotReached(t *testing.T) {
 		}
 		return nil
 	}})
+
 	ids, worker := w.save(2), w.worker()
 	s := worker.configured[0]
 	w.must(worker.refresh(t.Context(), s))
+
 	isDenied.Store(true)
 	if worker.reachStore(t.Context(), s) == nil {
 		t.Error("the store counts as reached")
 	}
+
 	w.must(os.RemoveAll(filepath.Dir(w.file("local", ids[1], "manifest.json"))))
 	w.must(worker.reachStore(t.Context(), s)) // S3 can deny a missing key
 }

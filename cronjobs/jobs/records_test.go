@@ -103,6 +103,7 @@ func TestMissedSlotsBeforeUnrecordedBackup(t *testing.T) {
 	w.config.Jobs = []config.Job{{Name: jobname.Snapshot, Schedule: hourly}}
 	w.ahead.Store(int64(time.Until(aSlot.Add(time.Minute))))
 	recorded := recordOf(jobname.Snapshot, aSlot)
+
 	for _, step := range []struct {
 		hours         time.Duration // since the last record
 		slot, counted int
@@ -132,6 +133,7 @@ func TestUnrecordedBackupCounts(t *testing.T) {
 	w.must(err)
 	w.config.Jobs = []config.Job{{Name: jobname.Snapshot, Schedule: hourly}}
 	slot := w.slot()
+
 	both := w.config.Stores
 	w.config.Stores = both[:1]
 	w.mustDo(jobname.Snapshot, slot)
@@ -139,6 +141,7 @@ func TestUnrecordedBackupCounts(t *testing.T) {
 	if r, err := w.worker().Unrecorded(t.Context(), nil); r != nil || err != nil {
 		t.Errorf("one store lacks it: %+v, %v", r, err)
 	}
+
 	w.mustDo(jobname.Snapshot, slot)
 	b := w.backups("s3")[0]
 	r, err := w.worker().Unrecorded(t.Context(), nil)
@@ -150,6 +153,7 @@ func TestUnrecordedBackupCounts(t *testing.T) {
 	expect.Equal(t, "passed", r.Passed, true)
 	expect.Contains(t, r.Summary, b.ID)
 	expect.Equal(t, "end", r.Finished, b.Finished)
+
 	recorded := recordOf(jobname.Snapshot, r.Slot)
 	w.must(w.worker().Add(t.Context(), recorded))
 	if r, err := w.worker().Last(t.Context(), jobname.Snapshot); err != nil || r.Instance != "node-1" {

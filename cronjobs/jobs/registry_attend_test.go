@@ -69,11 +69,13 @@ func (w *world) replaceLast() {
 	for _, m := range w.cluster.Members[2:] {
 		gone = append(gone, m.Name+"="+m.PeerURL)
 	}
+
 	id := w.memberID(last)
 	w.retried("a member can be removed", func(ctx context.Context) error { // etcd requires that all members have been connected for some seconds
 		return second(w.client.MemberRemove(ctx, id))
 	})
 	w.cluster.KillMember(old)
+
 	m, err := w.cluster.NewMember(fmt.Sprintf("m%d", last+2))
 	w.must(err)
 	m.ClientURL = old.ClientURL

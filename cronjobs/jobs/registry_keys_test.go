@@ -81,12 +81,14 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 	w := newWorld(t, 1)
 	holder, other := w.registry("cp-1"), w.registry("cp-2")
 	lock, entry := acquire(w, holder.Lead), acquire(w, holder.Attend)
+
 	w.alarmOf(pb.AlarmType_CORRUPT, pb.AlarmRequest_ACTIVATE)
 	wait.Until(w, "the lease is no longer fresh", func(context.Context) error {
 		return wait.That(lock.Held(freshLease) != nil, "it is valid for more than %v", freshLease)
 	})
 	wait.Until(w, "the lease is renewed", func(context.Context) error { return lock.Held(freshLease) })
 	w.takenBy("cp-1", other)
+
 	freed := make(chan error, 1)
 	go func() { freed <- other.Freed(t.Context()) }()
 	for _, l := range []election.Lock{lock, entry} { // etcd refuses to revoke the lease, as if cp-1 had been killed
@@ -99,6 +101,7 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 		return errors.Join(errorIs(err, election.ErrAlarmed), errorIs(err, membership.ErrAlarmed))
 	})
 	w.must(<-freed)
+
 	found, err := w.client.Get(t.Context(), "etcdha/daemon/", clientv3.WithPrefix())
 	if err != nil || found.Count != 2 {
 		t.Errorf("%d keys are left, %v", found.Count, err)
@@ -110,6 +113,7 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 		}
 		return wait.That(a.Alarmed && a.Active == "" && len(a.Instances) == 0, "%+v", a)
 	})
+
 	w.alarmOf(pb.AlarmType_CORRUPT, pb.AlarmRequest_DEACTIVATE)
 	wait.Until(w, "etcd revokes the leases, and a lock is possible again", func(context.Context) error {
 		lock, err := other.Lead(t.Context())

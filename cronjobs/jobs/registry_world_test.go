@@ -70,11 +70,13 @@ func runInstance(file string, out io.Writer) error {
 	if err := json.Unmarshal(data, &p); err != nil {
 		return err
 	}
+
 	ctx, end := context.WithCancel(context.Background())
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		end()
 	}()
+
 	to, term := json.NewEncoder(out), 0
 	p.elector().Run(ctx, func(ctx context.Context, t election.Term) {
 		term++
@@ -109,6 +111,7 @@ func (w *world) instance(name string, member int) *instance {
 	w.must(err)
 	file := filepath.Join(w.TempDir(), name+".json")
 	w.must(os.WriteFile(file, data, 0o600))
+
 	i := &instance{name: name, process: exec.CommandContext(w.Context(), etcdtest.Command(w)[0], instanceCommand, file), read: make(chan struct{})}
 	i.process.Stderr = os.Stderr
 	i.input, err = i.process.StdinPipe()
@@ -116,6 +119,7 @@ func (w *world) instance(name string, member int) *instance {
 	out, err := i.process.StdoutPipe()
 	w.must(err)
 	w.must(i.process.Start())
+
 	go func() {
 		defer close(i.read)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
@@ -195,6 +199,7 @@ func (w *world) oneAtATime(instances ...*instance) {
 		act
 		who string
 	}
+
 	var all []done
 	for n, i := range instances {
 		for _, a := range i.all() {
@@ -202,6 +207,7 @@ func (w *world) oneAtATime(instances ...*instance) {
 		}
 	}
 	slices.SortFunc(all, func(a, b done) int { return a.At.Compare(b.At) })
+
 	over, now := map[string]bool{}, ""
 	for _, d := range all {
 		if d.who != now {

@@ -39,6 +39,7 @@ func TestRunbookKeepsAllRecipients(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "recipients")
 	w.must(os.WriteFile(file, []byte(keys[2]+"\n"), 0o600))
 	w.config.Encryption = config.Encryption{Recipients: keys[:2], RecipientsFiles: []string{file}}
+
 	w.mustDo(jobname.Snapshot, w.slot())
 	book, err := w.openStore("local").Runbook(t.Context())
 	w.must(err)

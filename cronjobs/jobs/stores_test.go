@@ -54,6 +54,7 @@ func TestUnusedStoresAreDropped(t *testing.T) {
 	w, opened := bucketsWorld(t)
 	shared := config.Store{Name: "shared", URL: "s3://backups/etcd"}
 	staying, op := w.of("staying", shared)
+
 	for i := range 1000 {
 		renamed := shared
 		renamed.Name = "other-name"
@@ -69,6 +70,7 @@ func TestUnusedStoresAreDropped(t *testing.T) {
 	if *opened != 1001 {
 		t.Errorf("opened %d times", *opened)
 	}
+
 	staying.Close()
 	wait.Until(w, "all stores are dropped after all workers were closed", func(context.Context) error {
 		n := w.referenced()

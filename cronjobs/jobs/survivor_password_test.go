@@ -35,9 +35,11 @@ func TestQuorumLossWithPasswordsOnly(t *testing.T) {
 		}
 		return wait.That(first != 0, "%+v, error %v", m, err)
 	})
+
 	stop[1]()
 	stop[2]()
 	fresh := w.worker() // as of a daemon that starts during the outage
+
 	for name, worker := range map[string]*Worker{"m1": worker, c.Local: fresh} {
 		wait.Until(w, "the member has no leader", func(context.Context) error {
 			m, err := worker.Local(t.Context())
@@ -65,12 +67,14 @@ func startWithPassword(t *testing.T) (stop []func(), c config.Cluster) {
 		t.Fatal(err)
 	}
 	defer release()
+
 	at := func(i int) url.URL { return url.URL{Scheme: "http", Host: fmt.Sprintf("127.0.0.1:%d", ports[i])} }
 	var initial, endpoints []string
 	for i := range 3 {
 		peer, client := at(i), at(3+i)
 		initial, endpoints = append(initial, fmt.Sprintf("m%d=%s", i+1, &peer)), append(endpoints, client.String())
 	}
+
 	var members []*embed.Etcd
 	for i := range 3 {
 		cfg := embed.NewConfig()
@@ -88,6 +92,7 @@ func startWithPassword(t *testing.T) (stop []func(), c config.Cluster) {
 		t.Cleanup(stop[i])
 		members = append(members, m)
 	}
+
 	for _, m := range members {
 		select {
 		case <-m.Server.ReadyNotify():
@@ -95,6 +100,7 @@ func startWithPassword(t *testing.T) (stop []func(), c config.Cluster) {
 			t.Fatal("etcd is not ready")
 		}
 	}
+
 	client, err := etcdclient.Config{DialTimeout: wait.Patience, InsecureTransport: true}.Dial(endpoints[0])
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +116,7 @@ func startWithPassword(t *testing.T) (stop []func(), c config.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return stop, config.Cluster{
 		Name: "production", Endpoints: endpoints, Local: endpoints[0], InsecureTransport: true, User: "root", Password: "hunter2",
 	}

@@ -117,6 +117,7 @@ func (w *world) restored(v *openedStore, b *snapshot.Backup, key string) string 
 	w.Helper()
 	ctx, cancel := context.WithTimeout(w.Context(), wait.Patience)
 	defer cancel()
+
 	c := etcdtest.New(w, throwaway.Options{Members: 1, Token: "restored", Quota: 64 << 20})
 	m := c.Members[0]
 	_, err := restore.Restore(ctx, restore.Input{
@@ -127,6 +128,7 @@ func (w *world) restored(v *openedStore, b *snapshot.Backup, key string) string 
 	})
 	w.must(err)
 	w.must(c.Start(ctx))
+
 	client, err := c.Config().Dial(m.ClientURL)
 	w.must(err)
 	defer client.Close()

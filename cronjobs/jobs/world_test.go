@@ -58,6 +58,7 @@ func (r *random) Read(p []byte) (int, error) {
 func newWorld(t testing.TB, members int, stores ...string) *world {
 	t.Helper()
 	w := &world{TB: t, stores: NewStores(), dirs: map[string]string{}, spool: t.TempDir(), random: &random{source: rand.NewChaCha8([32]byte{})}}
+
 	c := etcdtest.Cluster(t, throwaway.Options{Members: members, Token: "jobs", Quota: 64 << 20})
 	w.cluster = c
 	var err error
@@ -67,6 +68,7 @@ func newWorld(t testing.TB, members int, stores ...string) *world {
 	for i := range 50 {
 		w.put(fmt.Sprintf("/registry/pods/default/pod-%d", i), strings.Repeat("k8s\x00 pod ", 100))
 	}
+
 	etcd := c.Config()
 	w.config = config.Cluster{
 		Name: "production", Endpoints: etcd.Endpoints, CACert: etcd.CACert, Cert: etcd.Cert, Key: etcd.Key,

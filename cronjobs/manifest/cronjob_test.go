@@ -22,11 +22,13 @@ func TestCronJobNames(t *testing.T) {
 		text += "- {name: '" + c + "', endpoints: ['https://192.0.2.21:2379']}\n"
 	}
 	file, raw := written(t, text)
+
 	for _, name := range []string{"etcdha", "b", "the-name-of-an-installatn"} {
 		m, err := manifest.CronJobs(file, raw, manifest.Options{Image: image, Name: name})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		seen := map[string]bool{}
 		for _, o := range objects(t, m) {
 			if o["kind"] != "CronJob" {
@@ -45,6 +47,7 @@ func TestCronJobNames(t *testing.T) {
 			}
 			seen[got] = true
 		}
+
 		if want := 4 * len(clusters); len(seen) != want {
 			t.Errorf("%d CronJobs, expected %d", len(seen), want)
 		}

@@ -17,6 +17,7 @@ func TestDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1)
+
 	expected := []struct {
 		kind manifest.Kind
 		o    manifest.Options
@@ -27,6 +28,7 @@ func TestDocs(t *testing.T) {
 	if len(blocks) != len(expected) {
 		t.Fatalf("%d configurations, expected %d", len(blocks), len(expected))
 	}
+
 	commands := strings.Join(strings.Fields(strings.ReplaceAll(string(text), "\\\n", " ")), " ")
 	for i, want := range expected {
 		file, raw := written(t, blocks[i][1])

@@ -19,16 +19,19 @@ func given(pod any) (all []string) {
 			all = append(all, at(e, "name").(string))
 		}
 	}
+
 	for _, source := range at(pod, "volumes", 0, "projected", "sources").([]any)[1:] {
 		for _, item := range at(source, "secret", "items").([]any) {
 			all = append(all, "/etc/etcdha/"+at(item, "path").(string))
 		}
 	}
+
 	for _, mount := range at(pod, "containers", 0, "volumeMounts").([]any)[2:] {
 		if at(mount, "readOnly") == true {
 			all = append(all, at(mount, "mountPath").(string))
 		}
 	}
+
 	slices.Sort(all)
 	return all
 }

@@ -212,6 +212,7 @@ func confined(t *testing.T, name string, pod any) {
 	if at(pod, "automountServiceAccountToken") != false {
 		t.Errorf("%s: the pod has a token of Kubernetes", name)
 	}
+
 	host := false
 	for _, v := range at(pod, "volumes").([]any) {
 		host = host || at(v, "hostPath") != nil
@@ -222,6 +223,7 @@ func confined(t *testing.T, name string, pod any) {
 	if nonRoot := at(pod, "securityContext", "runAsNonRoot") == true; nonRoot == host {
 		t.Errorf("%s: it has files of the node: %v, and must not be root: %v", name, host, nonRoot)
 	}
+
 	for _, mount := range at(pod, "containers", 0, "volumeMounts").([]any) {
 		path := at(mount, "mountPath").(string)
 		writable := path == "/tmp" || path == "/var/cache/etcdha" || path == "/var/backups/etcd"
@@ -272,11 +274,13 @@ func TestPaths(t *testing.T) {
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	file, raw := read(t, name)
 	m, err := manifest.Daemon(file, raw, manifest.Options{Image: image})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pod := pods(objects(t, m))[0]
 	if got := at(pod, "volumes", 0, "projected", "sources", 1, "secret", "items", 0, "path"); got != "secrets/c/ca.crt" {
 		t.Errorf("the relative file is at %v", got)

@@ -74,19 +74,23 @@ func tables(t *testing.T) string {
 		} `json:"defaults"`
 		Installers map[string]installerRow `json:"installers"`
 	}
+
 	content.Installers = installers()
 	for _, name := range jobname.All {
 		if traits := name.Traits(); traits.CronJob {
 			content.Jobs = append(content.Jobs, job{name, short(traits.Deadline), strings.Join(config.Unused(name), " ")})
 		}
 	}
+
 	content.Memory.Run = linear{footprint.Run(0), footprint.Run(1) - footprint.Run(0)}
 	empty := footprint.Member(0, 0) >> 20
 	content.Memory.Member = linear{empty, footprint.Member(1<<30, 0)>>20 - empty}
+
 	shortest, _ := written(t, "stores: {s: {url: /b}}\nclusters: [{name: c, endpoints: ['https://192.0.2.21:2379'], stores: [s], jobs: {snapshot: {schedule: '@hourly'}}}]\n")
 	content.Defaults.Concurrency = shortest.Concurrency
 	content.Defaults.Members = shortest.Clusters[0].Rehearsal.Members
 	content.Defaults.DataDir = datadir.Default
+
 	data, err := json.MarshalIndent(content, "", "  ")
 	if err != nil {
 		t.Fatal(err)

@@ -28,6 +28,7 @@ func TestNamesAndHelp(t *testing.T) {
 			t.Errorf("%s: %s", p.Metric, p.Text)
 		}
 	}
+
 	for _, f := range families {
 		for _, label := range f.labels {
 			if label == "job" || label == "instance" {
@@ -52,12 +53,14 @@ func everything(t *testing.T) *world {
 	w.of().Latest(status.Rehearsed).Encryption.LacksKeys = true
 	w.of().Stores[0].Tampering.Searched, w.of().Stores[0].Expires = true, noon
 	captured(w.of())
+
 	w.Use([]config.Webhook{{Name: "on-call"}})
 	w.Notified("on-call", nil)
 	failed := record("a", jobname.Snapshot, noon)
 	failed.Passed, failed.Audit = false, &status.Audit{}
 	w.Ran(*failed)
 	w.of().Jobs[1].Last = failed
+
 	text := w.scraped()
 	for _, f := range families {
 		if !strings.Contains(text, "\n"+f.name+"{") && !strings.Contains(text, "\n"+f.name+" ") {
@@ -78,6 +81,7 @@ func TestTheDocumentation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var want, got []string
 	for _, f := range families {
 		name := f.name
@@ -86,11 +90,13 @@ func TestTheDocumentation(t *testing.T) {
 		}
 		want = append(want, fmt.Sprintf("| `%s` | %s | %s |", name, f.typeName(), f.help))
 	}
+
 	for line := range strings.Lines(string(data)) {
 		if strings.HasPrefix(line, "| `etcdha_") && !strings.HasPrefix(line, "| `etcdha_standby_") { // those are of restore follow
 			got = append(got, strings.TrimSpace(line))
 		}
 	}
+
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("rows of docs/metrics.md (-want +got):\n%s", diff)
 	}
@@ -107,6 +113,7 @@ func TestSeriesOfACluster(t *testing.T) {
 		}
 		return n
 	}
+
 	one := count(large("a", 100))
 	two := count(large("a", 100), large("b", 100))
 	t.Logf("%d series for a cluster of three stores, three members and all jobs", two-one)

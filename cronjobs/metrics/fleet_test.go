@@ -42,10 +42,12 @@ func (w *world) want(name string, lines ...string) {
 	w.t.Helper()
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(w.Metrics)
+
 	for _, f := range families {
 		if f.name != "etcdha_"+name {
 			continue
 		}
+
 		var expected strings.Builder
 		if len(lines) > 0 {
 			fmt.Fprintf(&expected, "# HELP %s %s\n# TYPE %s %s\n", f.name, f.help, f.name, f.typeName())

@@ -17,6 +17,7 @@ func TestHealthyCluster(t *testing.T) {
 	w := newWorld(t, healthy("a"))
 	w.want("config_last_load_successful", " 1")
 	w.want("config_last_load_success_timestamp_seconds", " 1.7723628e+09")
+
 	w.want("cluster_active", `{cluster="a"} 1`)
 	w.want("cluster_active_info", `{active="cp-1",cluster="a"} 1`)
 	w.want("cluster_up", `{cluster="a"} 1`)
@@ -26,6 +27,7 @@ func TestHealthyCluster(t *testing.T) {
 	w.want("cluster_alarm")
 	w.want("emergency", `{cluster="a"} 0`)
 	w.want("emergency_saved")
+
 	w.want("member_healthy", `{cluster="a",member="m1"} 1`, `{cluster="a",member="m2"} 1`, `{cluster="a",member="m3"} 1`)
 	w.want("member_is_leader", `{cluster="a",member="m1"} 1`, `{cluster="a",member="m2"} 0`, `{cluster="a",member="m3"} 0`)
 	w.want("member_is_learner", `{cluster="a",member="m1"} 0`, `{cluster="a",member="m2"} 0`, `{cluster="a",member="m3"} 1`)
@@ -33,6 +35,7 @@ func TestHealthyCluster(t *testing.T) {
 	w.want("member_db_size_bytes", `{cluster="a",member="m1"} 3e+09`, `{cluster="a",member="m2"} 2e+09`, `{cluster="a",member="m3"} 2e+09`)
 	w.want("member_db_in_use_bytes", `{cluster="a",member="m1"} 1e+09`, `{cluster="a",member="m2"} 1e+09`, `{cluster="a",member="m3"} 1e+09`)
 	w.want("member_db_quota_bytes", `{cluster="a",member="m1"} 8e+09`, `{cluster="a",member="m2"} 8e+09`)
+
 	w.want("certificate_expiry_timestamp_seconds", `{certificate="client",cluster="a"} 1.7801424e+09`)
 }
 
@@ -208,6 +211,7 @@ func TestRunsAreCounted(t *testing.T) {
 		`{cluster="a",job_name="rehearse",result="failure"} 0`, `{cluster="a",job_name="rehearse",result="success"} 0`,
 		`{cluster="a",job_name="snapshot",result="failure"} 0`, `{cluster="a",job_name="snapshot",result="success"} 0`)
 	w.want("job_failures_total")
+
 	r := record("a", jobname.Snapshot, ago(30*time.Minute))
 	w.Ran(*r)
 	r = record("a", jobname.Snapshot, ago(20*time.Minute))
@@ -216,6 +220,7 @@ func TestRunsAreCounted(t *testing.T) {
 	w.of().Jobs[0].Last = r
 	r.Kind, r.Missed = "something with 1234 in it", 0
 	w.Ran(*r)
+
 	w.want("job_missed_slots_total", `{cluster="a",job_name="health"} 0`, `{cluster="a",job_name="rehearse"} 0`, `{cluster="a",job_name="snapshot"} 3`)
 	w.want("job_failures_total", `{cluster="a",job_name="snapshot",kind="other"} 1`, `{cluster="a",job_name="snapshot",kind="store"} 1`)
 	w.want("job_runs_total",
@@ -270,10 +275,12 @@ func TestRemovedClusterHasNoSeries(t *testing.T) {
 			t.Fatalf("%s is missing before the removal:\n%s", label, before)
 		}
 	}
+
 	b := w.fleet.Clusters[1]
 	w.fleet.Clusters = w.fleet.Clusters[:1]
 	c := w.of()
 	c.Members, c.Stores, c.Jobs, c.Active = c.Members[:2], c.Stores[:1], c.Jobs[:2], "cp-2"
+
 	text := w.scraped()
 	for _, gone := range []string{`cluster="b"`, `member="m3"`, `store="local"`, `job_name="health"`, `active="cp-1"`} {
 		if strings.Contains(text, gone) {
@@ -283,6 +290,7 @@ func TestRemovedClusterHasNoSeries(t *testing.T) {
 	if len(w.runs) != 2 {
 		t.Errorf("kept: %v", w.runs)
 	}
+
 	w.fleet.Clusters = append(w.fleet.Clusters, b)
 	if text := w.scraped(); !strings.Contains(text, `etcdha_job_runs_total{cluster="b",job_name="snapshot",result="success"} 0`) {
 		t.Errorf("its counters are wrong after it was added again:\n%s", text)

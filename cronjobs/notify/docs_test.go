@@ -20,6 +20,7 @@ func TestDocumentationIsTrue(t *testing.T) {
 	_, rest, _ := strings.Cut(string(data), "The daemon posts events as `application/json`:\n\n")
 	block, rest, _ := strings.Cut(rest, "\n\n")
 	example, words := strings.ReplaceAll(block, "\n    ", "\n"), strings.SplitN(rest, "\n#", 2)[0]
+
 	var e Event
 	if err := json.Unmarshal([]byte(example), &e); err != nil {
 		t.Fatalf("%v\n%s", err, example)
@@ -29,10 +30,12 @@ func TestDocumentationIsTrue(t *testing.T) {
 	if !reflect.DeepEqual(e, want) {
 		t.Errorf("documented event (-want +got):\n%s", cmp.Diff(want, e))
 	}
+
 	again, err := json.MarshalIndent(e, "", "  ")
 	if err != nil || strings.TrimSpace(example) != string(again) {
 		t.Errorf("documented is\n%s\nand sent is\n%s, %v", example, again, err)
 	}
+
 	kind := reflect.TypeFor[Event]()
 	for i := range kind.NumField() {
 		key, _, _ := strings.Cut(kind.Field(i).Tag.Get("json"), ",")

@@ -28,20 +28,24 @@ func TestEventIsSent(t *testing.T) {
 	n := newTold(t, chat, other)
 	n.Use([]config.Webhook{chat.config("chat"), other.config("other")})
 	n.start()
+
 	sent := failure("a")
 	n.Tell(sent)
 	<-n.done
 	<-n.done
+
 	if other.clusters() != "a" || len(chat.received) != 1 {
 		t.Errorf("received: %+v, %q", chat.received, other.clusters())
 	} else if !reflect.DeepEqual(chat.received[0], sent) {
 		t.Errorf("received event (-want +got):\n%s", cmp.Diff(sent, chat.received[0]))
 	}
+
 	r := chat.requests[0]
 	expect.Equal(t, "method", r.Method, http.MethodPost)
 	expect.Equal(t, "path", r.URL.Path, secretPath)
 	expect.Equal(t, "Authorization", r.Header.Get("Authorization"), "Bearer h1dden")
 	expect.Equal(t, "Content-Type", r.Header.Get("Content-Type"), "application/json")
+
 	var fields map[string]any
 	if err := json.Unmarshal([]byte(chat.bodies[0]), &fields); err != nil {
 		t.Fatal(err)
@@ -60,17 +64,20 @@ func TestRetries(t *testing.T) {
 	w := newWebhook(t, code(500), reset, code(503), code(429), code(408), code(200), code(204))
 	n := newTold(t, w)
 	n.Use([]config.Webhook{w.config("chat")})
+
 	n.Tell(failure("a"))
 	n.Tell(failure("b"))
 	n.start()
 	n.want("chat", "")
 	n.want("chat", "")
+
 	if got := w.clusters(); got != "a a a a a a b" {
 		t.Errorf("received: %s", got)
 	}
 	if diff := cmp.Diff([]time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second}, n.pauses); diff != "" {
 		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
+
 	n.end()
 	for _, says := range []string{"it answered 500", "the connection was closed without a response", "it answered 429"} {
 		if !strings.Contains(n.log.String(), says) {
@@ -217,11 +224,13 @@ func TestTooManyEvents(t *testing.T) {
 	w := newWebhook(t)
 	n := newTold(t, w)
 	n.Use([]config.Webhook{w.config("chat")})
+
 	for i := range maxQueued + 2 {
 		n.Tell(failure(fmt.Sprint(i)))
 	}
 	n.want("chat", "its queue is full")
 	n.want("chat", "its queue is full")
+
 	n.start()
 	for range maxQueued {
 		n.want("chat", "")
@@ -232,6 +241,7 @@ func TestTooManyEvents(t *testing.T) {
 	}
 	expect.Equal(t, "first event", received[0], "2")
 	expect.Equal(t, "last event", received[maxQueued-1], fmt.Sprint(maxQueued+1))
+
 	n.end()
 	if c := strings.Count(n.log.String(), "an event was not sent to a webhook"); c != 2 {
 		t.Errorf("logged %d times:\n%s", c, n.log.String())
@@ -244,9 +254,11 @@ func TestConfigurationChanges(t *testing.T) {
 	stays := first.config("stays")
 	n.Use([]config.Webhook{stays, first.config("goes")})
 	n.Tell(failure("a"))
+
 	stays.URL = config.Secret(second.URL + secretPath)
 	n.Use([]config.Webhook{stays, second.config("comes")})
 	n.want("goes", "the webhook was removed from the configuration")
+
 	n.Tell(failure("b"))
 	n.start()
 	for range 3 {
@@ -257,6 +269,7 @@ func TestConfigurationChanges(t *testing.T) {
 	expect.Equal(t, "events at the old URL", first.clusters(), "")
 	expect.Contains(t, second.clusters(), "a")
 	expect.Equal(t, "events about b at the new URL", strings.Count(second.clusters(), "b"), 2)
+
 	n.Use(nil) // while it runs
 	n.Tell(failure("c"))
 	n.Use([]config.Webhook{first.config("again")})
@@ -298,11 +311,13 @@ func TestLastAttempt(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	}
+
 	n.Use([]config.Webhook{w.config("chat")})
 	n.Tell(failure("a"))
 	n.Tell(failure("b"))
 	n.start()
 	<-pausing
+
 	n.end()
 	n.want("chat", "it answered 500")
 	n.want("chat", "")
@@ -350,6 +365,7 @@ func TestUnansweredConnectionIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
@@ -361,6 +377,7 @@ func TestUnansweredConnectionIsClosed(t *testing.T) {
 		}
 		ended <- err
 	}()
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+l.Addr().String(), http.NoBody)
 	if err != nil {
 		t.Fatal(err)
@@ -369,6 +386,7 @@ func TestUnansweredConnectionIsClosed(t *testing.T) {
 		answer.Body.Close()
 		t.Error("there was an answer")
 	}
+
 	select {
 	case err := <-ended:
 		if err != nil {

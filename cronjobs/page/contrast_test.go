@@ -34,11 +34,13 @@ func TestContrast(t *testing.T) {
 	if !ok {
 		t.Fatal("no dark scheme")
 	}
+
 	for scheme, sheet := range map[string]string{"light": light, "dark": dark} {
 		colours := map[string]string{}
 		for _, m := range custom.FindAllStringSubmatch(sheet, -1) {
 			colours[m[1]] = m[2]
 		}
+
 		for least, pairs := range map[float64]map[string][]string{4.5: texts, 3: marks} {
 			for over, grounds := range pairs {
 				for _, under := range grounds {
@@ -63,6 +65,7 @@ func luminance(t *testing.T, colour string) float64 {
 	if colour == "" {
 		t.Fatal("unknown colour")
 	}
+
 	var sum float64
 	for i, weight := range []float64{0.2126, 0.7152, 0.0722} {
 		n, err := strconv.ParseUint(colour[1+2*i:3+2*i], 16, 8)

@@ -19,6 +19,7 @@ const fleetTable = "Clusters, the worst first"
 func TestFleetOrder(t *testing.T) {
 	f := statustest.Fleet(statustest.Healthy("a"), statustest.In("near quota", "b"), statustest.In("no backup", "c"), statustest.Healthy("d"), statustest.In("alarm", "e"))
 	d := get(t, f, "/")
+
 	var names []string
 	for _, row := range d.table(fleetTable) {
 		names = append(names, row["State"]+" "+strings.Fields(row["Cluster"])[0])
@@ -26,6 +27,7 @@ func TestFleetOrder(t *testing.T) {
 	if want := []string{"danger c", "danger e", "warning b", "safe a", "safe d"}; !slices.Equal(names, want) {
 		t.Errorf("they are %q, want %q", names, want)
 	}
+
 	counts := first(d.Node, func(e *html.Node) bool { return d.label(e) == "Clusters by level" })
 	if got := text(counts); got != "2 danger 1 warning 2 safe" {
 		t.Errorf("counted are %q", got)
@@ -33,6 +35,7 @@ func TestFleetOrder(t *testing.T) {
 	if title := text(first(d.Node, element("title"))); !strings.HasPrefix(title, "2 in danger, 1 with warnings, 2 safe") {
 		t.Errorf("the title is %q", title)
 	}
+
 	top := d.table(fleetTable)[0]
 	expect.Equal(t, "first row: Cluster", top["Cluster"], "c there is no backup")
 	expect.Equal(t, "first row: Can restore to", top["Can restore to"], "nothing")
@@ -72,6 +75,7 @@ func TestEachClusterHasALink(t *testing.T) {
 		clusters = append(clusters, statustest.Healthy(n))
 	}
 	f := statustest.Fleet(clusters...)
+
 	d := get(t, f, "/")
 	var reached []string
 	for a := range all(first(d.Node, element("tbody")), element("a")) {
@@ -86,6 +90,7 @@ func TestEachClusterHasALink(t *testing.T) {
 		}
 		reached = append(reached, text(first(get(t, f, link).Node, element("h1"))))
 	}
+
 	if !slices.Equal(reached, names) {
 		t.Errorf("reached are %q", reached)
 	}

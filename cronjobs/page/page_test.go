@@ -107,6 +107,7 @@ func TestMembersAreAPictureByZone(t *testing.T) {
 	c := statustest.In("many members", "production")
 	c.Members[4].Healthy, c.Members[4].Err = false, "cut off"
 	members := get(t, statustest.Fleet(c), "/").region("Members")
+
 	var zones []string
 	for h := range all(members, element("h3")) {
 		zones = append(zones, text(h))
@@ -114,6 +115,7 @@ func TestMembersAreAPictureByZone(t *testing.T) {
 	if got := strings.Join(zones, ", "); got != "Zone eu-central-1a, Zone eu-central-1b, Zone eu-central-1c" {
 		t.Errorf("the zones are %s", got)
 	}
+
 	for name, want := range map[string]string{
 		"m1": "m1 leader this host healthy etcd 3.6.16 1.2 GiB of 8.0 GiB (15 %), 768 MiB in use leads",
 		"m5": "m5 running, not healthy etcd 3.6.16 cut off 1.2 GiB of 8.0 GiB (15 %), 772 MiB in use",
@@ -124,6 +126,7 @@ func TestMembersAreAPictureByZone(t *testing.T) {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
+
 	if bar := get(t, statustest.Fleet(statustest.In("at quota", "production")), "/").picture("7.8 GiB of 8.0 GiB, 97 %"); !class("danger")(bar) {
 		t.Error("a full db is not marked")
 	}
@@ -146,6 +149,7 @@ func TestJobs(t *testing.T) {
 	c.Jobs[2].Last, c.Jobs[5].Last.Missed, c.Jobs[3].Next = nil, 3, statustest.Now
 	health := c.Jobs[6].Last
 	health.Started, health.Finished = statustest.Now.Add(-72*time.Hour-time.Second), statustest.Now.Add(-72*time.Hour)
+
 	rows := get(t, statustest.Fleet(c), "/").table("Jobs, their last and their next run")
 	for i, want := range []map[string]string{
 		0: {"Job": "snapshot 0 * * * * UTC", "Last run": "passed 21 minutes ago 2026-07-31 14:02, took 11 s", "Next run": "running for 3 minutes , try 2 2026-07-31 15:02"},
@@ -222,6 +226,7 @@ func TestUnreadableStores(t *testing.T) {
 func TestOnlyStoreWithBackupsIsDown(t *testing.T) {
 	c := statustest.In("healthy", "production")
 	c.Stores[0].Read, c.Stores[0].Err, c.Stores[1].Backups = statustest.Now.Add(-20*time.Minute), "list: 503 Service Unavailable", nil
+
 	got := facts(get(t, statustest.Fleet(c), "/"))
 	if want := "not known no readable store has a backup; the last known backup is from 2026-07-31 14:02 UTC"; got["Can restore "+
 		"to"] != want {
@@ -230,6 +235,7 @@ func TestOnlyStoreWithBackupsIsDown(t *testing.T) {
 	if !strings.HasPrefix(got["Proven"], "not known") {
 		t.Errorf("proven %q", got["Proven"])
 	}
+
 	c.Stores[0] = status.Store{Name: c.Stores[0].Name, Err: "list: 503 Service Unavailable"} // as after a restart
 	d := get(t, statustest.Fleet(c), "/")
 	if want, got := "not known some stores are unreadable, and the others have no backup", facts(d)["Can restore to"]; got != want {
@@ -297,6 +303,7 @@ func TestCompressed(t *testing.T) {
 func TestAssets(t *testing.T) {
 	h := page.Handler(func() status.Fleet { return statustest.Fleet(statustest.Many(3)...) })
 	d := get(t, statustest.Fleet(statustest.Many(3)...), "/")
+
 	n := 0
 	for e := range all(d.Node, element("script", "link")) {
 		target := attr(e, "src") + attr(e, "href")
@@ -309,6 +316,7 @@ func TestAssets(t *testing.T) {
 		if w.Header().Get("ETag") == "" {
 			t.Errorf("%s: the ETag is missing", target)
 		}
+
 		again := httptest.NewRequest(http.MethodGet, target, nil)
 		again.Header.Set("If-None-Match", w.Header().Get("ETag"))
 		w = httptest.NewRecorder()
@@ -317,6 +325,7 @@ func TestAssets(t *testing.T) {
 		}
 		n++
 	}
+
 	if n != 3 {
 		t.Errorf("there are %d assets", n)
 	}

@@ -165,6 +165,7 @@ func TestBackupsAsATable(t *testing.T) {
 	c := statustest.Healthy("production")
 	c.Stores[1].Backups[29].Rung = status.Failed
 	c.Stores[0].Backups[len(c.Stores[0].Backups)-2].Rung = status.Failed
+
 	rows := get(t, statustest.Fleet(c), "/").table("All backups, the newest first")
 	if len(rows) != 43 {
 		t.Fatalf("there are %d rows", len(rows))
@@ -227,6 +228,7 @@ func TestScheduledGapsAreNotMarked(t *testing.T) {
 	for at := slots.Next(now.Add(-14 * 24 * time.Hour)); at.Before(now); at = slots.Next(at) {
 		backups = append(backups, status.Backup{ID: at.String(), Started: at.Add(2 * time.Minute), Finished: at.Add(3 * time.Minute), Rung: status.Listed})
 	}
+
 	lanes := func(backups []status.Backup) []string {
 		c := statustest.Healthy("production")
 		c.Job(jobname.Snapshot).Slots = slots
@@ -239,9 +241,11 @@ func TestScheduledGapsAreNotMarked(t *testing.T) {
 		}
 		return got
 	}
+
 	if got := lanes(backups); got != nil {
 		t.Errorf("holes: %q", got)
 	}
+
 	friday := len(backups) - 3 // three on Monday
 	backups = slices.Delete(slices.Clone(backups), friday-2, friday)
 	want := []string{"no backup for 2 days, from 2026-07-24 16:02 UTC to 2026-07-27 08:02"}

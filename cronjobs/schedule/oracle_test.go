@@ -22,6 +22,7 @@ type spec struct {
 func newSpec(r *rand.Rand, seconds bool) spec {
 	var s spec
 	var fields []string
+
 	field := func(low, high int, star float64) ([60]bool, bool) {
 		if r.Float64() < star {
 			fields = append(fields, "*")
@@ -42,6 +43,7 @@ func newSpec(r *rand.Rand, seconds bool) spec {
 		fields = append(fields, strings.Join(list, ","))
 		return set, false
 	}
+
 	s.second[0] = true
 	if seconds {
 		s.second, _ = field(0, 59, 0.3)
@@ -213,6 +215,7 @@ func sameSlots(r *rand.Rand, s schedule.Schedule, want []time.Time, from, to tim
 		}
 		at = slot
 	}
+
 	if next := s.Next(at); !next.IsZero() && !next.After(to) {
 		return fmt.Errorf("after %v comes %v, and nothing until %v was expected", at, next, to)
 	}

@@ -94,18 +94,21 @@ func TestClockChanges(t *testing.T) {
 func TestEveryCountsFromAFixedTime(t *testing.T) {
 	s := parse(t, "@every 6h", "America/New_York")
 	start := time.Date(2026, 8, 1, 6, 0, 0, 0, time.UTC)
+
 	for i, want := range []string{"12:00", "18:00", "00:00"} {
 		at := start.Add(time.Duration(i)*6*time.Hour + 17*time.Minute + 42*time.Nanosecond)
 		if got := s.Next(at).Format("15:04"); got != want {
 			t.Errorf("after %v comes %s, want %s", at, got, want)
 		}
 	}
+
 	if got := s.Next(start); !got.Equal(start.Add(6 * time.Hour)) {
 		t.Errorf("after a slot comes %v", got)
 	}
 	if got := s.Latest(start); !got.Equal(start) {
 		t.Errorf("the latest slot at a slot is %v", got)
 	}
+
 	before := time.Date(1969, 12, 31, 23, 0, 0, 0, time.UTC)
 	if got := s.Next(before); !got.Equal(time.Unix(0, 0)) {
 		t.Errorf("after %v comes %v", before, got)
@@ -200,6 +203,7 @@ func TestInterval(t *testing.T) {
 func TestJitterSpreads(t *testing.T) {
 	const most, keys = time.Hour, 1000
 	quarters := make([]int, 4)
+
 	for i := range keys {
 		key := fmt.Sprintf("cluster-%d/snapshot", i)
 		j := schedule.Jitter(most, key)
@@ -211,11 +215,13 @@ func TestJitterSpreads(t *testing.T) {
 		}
 		quarters[j/(most/4)]++
 	}
+
 	for i, n := range quarters {
 		if n < keys/5 {
 			t.Errorf("quarter %d has %d of %d keys", i, n, keys)
 		}
 	}
+
 	for _, limit := range []time.Duration{0, -1, 1} {
 		expect.Equal(t, "jitter with a limit of "+limit.String(), schedule.Jitter(limit, "key"), 0)
 	}

@@ -22,6 +22,7 @@ func TestCheck(t *testing.T) {
 	other, _ := ca.Issue(t, "other")
 	empty, none := s.file("empty", "\n"), filepath.Join(s.dir, "none")
 	absent := "open " + none + ": no such file or directory"
+
 	for name, c := range map[string]struct {
 		config config.Server
 		want   []string

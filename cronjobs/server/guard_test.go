@@ -27,6 +27,7 @@ func TestToken(t *testing.T) {
 	s := newServed(t, config.Server{Listen: loopback})
 	s.options.Config.TokenFile = s.file("token", "  t0ken: of this\r\nand what somebody noted below\n")
 	s.start()
+
 	for _, path := range []string{"/", "/metrics", "/cluster/a", "/style.css"} {
 		got := s.ask(path, nil)
 		challenges := strings.Join(got.header.Values("WWW-Authenticate"), "; ")
@@ -38,6 +39,7 @@ func TestToken(t *testing.T) {
 			t.Errorf("challenges: %q", challenges)
 		}
 	}
+
 	for name, change := range map[string]func(*http.Request){
 		"another": bearer("t0ken"), "none": bearer(""), "longer": bearer("t0ken: of this one"), "as a name": basic("t0ken: of this", ""),
 		"another password": basic("admin", "t0ken"), "another scheme": func(r *http.Request) { r.Header.Set("Authorization", "Digest t0ken: of this") },
@@ -46,6 +48,7 @@ func TestToken(t *testing.T) {
 			t.Errorf("%s: %d", name, got.code)
 		}
 	}
+
 	for name, change := range map[string]func(*http.Request){
 		"bearer": bearer("t0ken: of this"), "a browser": basic("anybody", "t0ken: of this"), "no name": basic("", "t0ken: of this"),
 		"by another name": func(r *http.Request) { bearer("t0ken: of this")(r); r.Host = "etcdha.example" },
@@ -54,11 +57,13 @@ func TestToken(t *testing.T) {
 			t.Errorf("%s: %d %q", name, got.code, got.body)
 		}
 	}
+
 	for _, path := range []string{"/healthz", "/readyz"} {
 		if got := s.ask(path, nil); got.code != http.StatusOK {
 			t.Errorf("%s: %d", path, got.code)
 		}
 	}
+
 	if log := s.log.String(); strings.Contains(log, "t0ken") {
 		t.Errorf("the log contains the token:\n%s", log)
 	}
@@ -69,6 +74,7 @@ func TestNeedsAuth(t *testing.T) {
 	everywhere := &net.TCPAddr{IP: net.IPv6unspecified}
 	here4, here6 := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}, &net.TCPAddr{IP: net.IPv6loopback}
 	socket := &net.UnixAddr{Name: "s", Net: "unix"}
+
 	for _, c := range []struct {
 		config config.Server
 		at     net.Addr
@@ -94,6 +100,7 @@ func TestTokenIsRotated(t *testing.T) {
 	s := newServed(t, config.Server{Listen: loopback})
 	s.options.Config.TokenFile = s.file("token", "first")
 	s.start()
+
 	s.file("token", "second")
 	if got := s.ask("/", bearer("first")); got.code != http.StatusUnauthorized {
 		t.Errorf("with the old token: %d", got.code)
@@ -101,6 +108,7 @@ func TestTokenIsRotated(t *testing.T) {
 	if got := s.ask("/", bearer("second")); got.code != http.StatusOK {
 		t.Errorf("with the new token: %d", got.code)
 	}
+
 	s.file("token", "\n") // half-written
 	for range 3 {
 		if got := s.ask("/", bearer("second")); got.code != http.StatusOK {
@@ -171,30 +179,36 @@ func TestServerCertificateIsRotated(t *testing.T) {
 	}
 	write(first)
 	s.start()
+
 	ask := func(pool *x509.CertPool) error {
 		c := anybody()
 		c.InsecureSkipVerify, c.RootCAs = false, pool
 		_, err := ask(t, c, http.MethodGet, s.url("/healthz"), nil)
 		return err
 	}
+
 	if err := ask(first.Pool); err != nil {
 		t.Error(err)
 	}
+
 	cert, _ := second.Issue(t, "tls")
 	s.copy("tls.crt", cert) // the key follows below
 	if err := ask(first.Pool); err != nil {
 		t.Errorf("with the old key: %v", err)
 	}
+
 	write(second)
 	if err := ask(second.Pool); err != nil {
 		t.Errorf("with the new certificate: %v", err)
 	}
+
 	if err := os.Remove(s.options.Config.KeyFile); err != nil {
 		t.Fatal(err)
 	}
 	if err := ask(second.Pool); err != nil {
 		t.Errorf("without the file: %v", err)
 	}
+
 	if log := s.log.String(); strings.Contains(log, "made here") || strings.Count(log, "keeps using") != 2 {
 		t.Errorf("log:\n%s", log)
 	}

@@ -61,6 +61,7 @@ func TestForeignNamesAreRefusedOnLoopback(t *testing.T) {
 	s := newServed(t, config.Server{Listen: loopback}).start()
 	_, port, _ := net.SplitHostPort(s.addr.String())
 	as := func(host string) func(*http.Request) { return func(r *http.Request) { r.Host = host } }
+
 	for _, host := range []string{"evil.example", "evil.example:" + port, "localhost.evil.example", "127.0.0.1.evil.example"} {
 		for _, path := range []string{"/", "/metrics"} {
 			if got := s.ask(path, as(host)); got.code != http.StatusMisdirectedRequest || strings.Contains(got.body, "page") {
@@ -68,11 +69,13 @@ func TestForeignNamesAreRefusedOnLoopback(t *testing.T) {
 			}
 		}
 	}
+
 	for _, host := range []string{"localhost", "LOCALHOST:" + port, "localhost.", "page.localhost", "127.0.0.1", "[::1]", "[::1]:" + port, "192.0.2.1"} {
 		if got := s.ask("/", as(host)); got.code != http.StatusOK {
 			t.Errorf("%s: %d %q", host, got.code, got.body)
 		}
 	}
+
 	if got := s.ask("/healthz", as("evil.example")); got.code != http.StatusOK {
 		t.Errorf("health is refused: %d", got.code)
 	}
@@ -101,6 +104,7 @@ func TestSecurityHeaders(t *testing.T) {
 	s := newServed(t, config.Server{Listen: loopback})
 	s.options.Config.TokenFile = s.file("token", "t0ken")
 	s.start()
+
 	for _, path := range []string{"/", "/metrics", "/healthz", "/none"} { // some of them are refused
 		h := s.ask(path, nil).header
 		csp := h.Get("Content-Security-Policy")
@@ -113,6 +117,7 @@ func TestSecurityHeaders(t *testing.T) {
 		expect.Equal(t, path+": X-Content-Type-Options", h.Get("X-Content-Type-Options"), "nosniff")
 		expect.Equal(t, path+": Referrer-Policy", h.Get("Referrer-Policy"), "no-referrer")
 	}
+
 	long := func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 32<<10)) }
 	if got := s.ask("/healthz", long); got.code != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("a header of 32 KiB: %d", got.code)
@@ -161,6 +166,7 @@ func TestSocket(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode() != os.ModeSocket|0o600 {
 		t.Fatalf("socket: %v, %v", info, err)
 	}
+
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)
 	}}}
@@ -172,6 +178,7 @@ func TestSocket(t *testing.T) {
 	if body, err := io.ReadAll(r.Body); string(body) != "etcdha_metric 1\n" || err != nil {
 		t.Errorf("%q, %v", body, err)
 	}
+
 	if _, err := Listen(Options{Config: config.Server{Listen: "unix://" + s.file("kept", "x")}}); !errors.Is(err, fail.ErrUsage) {
 		t.Errorf("at a file: %v", err)
 	}
@@ -183,6 +190,7 @@ func TestListenFails(t *testing.T) {
 	certFile, keyFile := ca.Issue(t, "tls")
 	other, _ := ca.Issue(t, "other")
 	empty, none := s.file("empty", "\n"), filepath.Join(s.dir, "none")
+
 	for name, c := range map[string]config.Server{
 		"no authentication":         {Listen: "0.0.0.0:0"},
 		"no token in the file":      {Listen: loopback, TokenFile: empty},
@@ -201,6 +209,7 @@ func TestListenFails(t *testing.T) {
 			t.Errorf("%s: no error", name)
 		}
 	}
+
 	s.options.Config = config.Server{Listen: "0.0.0.0:0"}
 	if _, err := Listen(s.options); !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "server.tokenFile") {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
@@ -216,6 +225,7 @@ func TestShutdown(t *testing.T) {
 		<-goOn
 		_, _ = fmt.Fprint(w, "whole")
 	})
+
 	l, err := Listen(s.options)
 	if err != nil {
 		t.Fatal(err)
@@ -224,9 +234,11 @@ func TestShutdown(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- Serve(ctx, l, s.options) }()
+
 	got := make(chan answer, 1)
 	go func() { a, _ := ask(t, anybody(), http.MethodGet, s.url("/"), nil); got <- a }()
 	<-asked
+
 	cancel()
 	for { // until new connections are refused
 		c, err := net.Dial("tcp", s.addr.String())
@@ -235,6 +247,7 @@ func TestShutdown(t *testing.T) {
 		}
 		c.Close()
 	}
+
 	close(goOn)
 	if a := <-got; a.body != "whole" {
 		t.Errorf("%+v", a)
@@ -242,6 +255,7 @@ func TestShutdown(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Errorf("Serve: %v", err)
 	}
+
 	again, err := net.Listen("tcp", s.addr.String())
 	if err != nil {
 		t.Fatal(err)

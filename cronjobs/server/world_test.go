@@ -128,11 +128,13 @@ func ask(t *testing.T, config *tls.Config, method, url string, change func(*http
 	if change != nil {
 		change(r)
 	}
+
 	got, err := client.Do(r)
 	if err != nil {
 		return answer{}, err
 	}
 	defer got.Body.Close()
+
 	body, err := io.ReadAll(got.Body)
 	a := answer{code: got.StatusCode, body: string(body), header: got.Header}
 	if got.TLS != nil {

@@ -16,16 +16,19 @@ func TestBackupDatedInTheFutureIsNotLatest(t *testing.T) {
 	c := status.Cluster{Observation: status.Observation{Stores: []status.Store{{Name: "s3", Read: now, Backups: []status.Backup{
 		old, {ID: "ahead", Started: now.Add(24 * time.Hour), Rung: status.Rehearsed},
 	}}}}}
+
 	if b := c.Latest(status.Listed); b == nil || b.ID != "old" {
 		t.Errorf("latest is %+v", b)
 	}
 	if b := c.Latest(status.Rehearsed); b != nil {
 		t.Errorf("proven by %+v", b)
 	}
+
 	c.Stores[0].Backups[1].Started = now.Add(status.MaxSkew) // clocks may differ this much
 	if b := c.Latest(status.Listed); b.ID != "ahead" {
 		t.Errorf("latest is %+v", b)
 	}
+
 	c.Stores[0].Backups[1].Started = now.Add(status.MaxSkew + time.Second)
 	if b := c.Latest(status.Listed); b.ID != "old" {
 		t.Errorf("latest is %+v", b)

@@ -18,6 +18,7 @@ func TestFindLost(t *testing.T) {
 		return b
 	}
 	members := []status.Member{{ID: "1", Name: "cp-2"}}
+
 	for _, test := range []struct {
 		name    string
 		id      string

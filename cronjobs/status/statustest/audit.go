@@ -45,6 +45,7 @@ func auditFailed(c *status.Cluster) {
 	const text, remedy = "kubelet on worker-2 uses https://10.0.0.11:6443, which reaches only the apiserver on cp-1",
 		"in /etc/kubernetes/kubelet.conf: server: https://k8s-api.example.com:6443"
 	failed(job, status.KindOther, text+" (and 1 other failed check)", remedy)
+
 	found := func(id string, f ...status.AuditFinding) {
 		for i := range job.Last.Audit.Results {
 			if r := &job.Last.Audit.Results[i]; r.ID == id {
@@ -52,10 +53,12 @@ func auditFailed(c *status.Cluster) {
 			}
 		}
 	}
+
 	found("api-endpoint", status.AuditFinding{Verdict: "fail", Text: text, Remedy: remedy})
 	found("backup-rehearsed", status.AuditFinding{Verdict: "fail", Text: "no backup was ever rehearsed", Remedy: "etcdha restore rehearse latest"})
 	found("backup-locked", status.AuditFinding{Verdict: "warn", Text: "no lock is seen on the newest backup in s3://backups/etcd",
 		Remedy: "add to the store URL: lock-mode=COMPLIANCE&lock-for=30d"})
+
 	zone := loss("zone a", "stops STOPS", "stops STOPS", "stops STOPS", "stops STOPS", "stays ok")
 	zone.Costs[1].Note = "1 of 3 voters is left, and it takes 2"
 	job.Last.Audit.Losses = append(job.Last.Audit.Losses, zone)

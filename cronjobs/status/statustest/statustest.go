@@ -73,6 +73,7 @@ func Members(n int) []status.Member {
 func Backups(now time.Time) []status.Backup {
 	var backups []status.Backup
 	hour := now.Truncate(time.Hour)
+
 	add := func(age time.Duration, rung status.Rung) {
 		at := hour.Add(-age).Add(2 * time.Minute)
 		days := int64(age / day)
@@ -94,6 +95,7 @@ func Backups(now time.Time) []status.Backup {
 		}
 		backups = append(backups, b)
 	}
+
 	for weeks := 7; weeks >= 2; weeks-- {
 		add(time.Duration(weeks)*7*day+12*time.Hour, status.Rehearsed)
 	}
