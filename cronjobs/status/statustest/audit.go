@@ -29,7 +29,7 @@ func Audit() *status.Audit {
 	}
 }
 
-// loss returns what a failure costs, for each part its effect and a text.
+// loss returns the consequences of losing a node or zone. Each cost is "EFFECT TEXT" for one part of the control plane.
 func loss(of string, costs ...string) status.AuditLoss {
 	l := status.AuditLoss{Of: of}
 	for i, part := range []string{"API", "etcd", "controllers", "scheduler", "backups"} {
@@ -39,7 +39,7 @@ func loss(of string, costs ...string) status.AuditLoss {
 	return l
 }
 
-// auditFailed has findings of each severity.
+// auditFailed makes the last audit of c fail, with findings of each severity.
 func auditFailed(c *status.Cluster) {
 	job := c.Job("audit")
 	const text, remedy = "kubelet on worker-2 uses https://10.0.0.11:6443, which reaches only the apiserver on cp-1",

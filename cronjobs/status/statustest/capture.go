@@ -6,7 +6,8 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// captured gives each store the changes of a week. The cluster is idle: its last segment was 50 seconds old when it was read.
+// captured adds a week of captured changes to each store.
+// The cluster is idle: its last segment was 50 seconds old when it was read.
 func captured(c *status.Cluster) {
 	eachStore(c, func(s *status.Store) {
 		read := Now.Add(-200 * time.Second)
@@ -16,12 +17,12 @@ func captured(c *status.Cluster) {
 	})
 }
 
-// capturedUntil ends the changes in the first store.
+// capturedUntil makes the captured changes in the first store stop at end.
 func capturedUntil(c *status.Cluster, end time.Time) {
 	c.Captures[0].Complete, c.Stores[0].Log.Until, c.Stores[0].History[0].Until = end, end, end
 }
 
-// standby leaves what an instance knows that does not capture itself.
+// standby turns c into the view of a standby instance, which does not know the progress of the captures.
 func standby(c *status.Cluster) {
 	c.Active, c.Here = "node-b", false
 	for i := range c.Captures {

@@ -13,11 +13,11 @@ import (
 type Situation struct {
 	Name  string
 	Level status.Level
-	Words string // of the reason
+	Words string // a part of the reason that is reported
 	Do    func(*status.Cluster)
 }
 
-// Cluster is a cluster in the situation.
+// Cluster returns a cluster in the situation.
 func (s Situation) Cluster(name string) status.Cluster {
 	c := Healthy(name)
 	s.Do(&c)

@@ -46,7 +46,7 @@ func Healthy(name string) status.Cluster {
 	}
 }
 
-// History returns the history of backups of a cluster that is compacted every five minutes.
+// History returns the periods that the backups cover if the cluster is compacted every five minutes.
 func History(backups []status.Backup) []status.Period {
 	var periods []status.Period
 	for _, b := range backups {
@@ -68,7 +68,7 @@ func Members(n int) []status.Member {
 	return members
 }
 
-// Backups returns the backups that hourly snapshots and a usual policy leave: hourly ones for a day, daily ones for two
+// Backups returns the backups that a typical retention policy keeps: hourly ones for a day, daily ones for two
 // weeks, and weekly ones before.
 func Backups(now time.Time) []status.Backup {
 	var backups []status.Backup
