@@ -140,7 +140,7 @@ func TestShutdownDuringAReloadReleasesTheLock(t *testing.T) {
 }
 
 // A handover spreads clusters over the instances, and pauses a capture.
-func TestOnlyADaemonWithOneCapturedClusterStays(t *testing.T) {
+func TestOnlyADaemonWithOneCapturedClusterAvoidsHandovers(t *testing.T) {
 	tell(t, "2026-03-10T09:10:00Z", func(w *world) {
 		n, _, _ := w.startCapturing(true)
 		defer n.stop()

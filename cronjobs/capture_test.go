@@ -124,7 +124,7 @@ func TestBackupOfACaptureTakesItsTurn(t *testing.T) {
 }
 
 // Each new hole is one event. Holes from before the start are none.
-func TestHolesAreTold(t *testing.T) {
+func TestEachNewHoleInTheLogSendsOneEvent(t *testing.T) {
 	tell(t, "2026-03-02T10:00:00Z", func(w *world) {
 		w.capture = func(ctx context.Context, _ string, _ CaptureRun) error { <-ctx.Done(); return nil }
 		see := func(holes ...status.Period) {

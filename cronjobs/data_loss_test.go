@@ -53,7 +53,7 @@ func TestLostData(t *testing.T) {
 }
 
 // An alert that is not renewed would end while the data are still lost.
-func TestLostDataIsToldEachDay(t *testing.T) {
+func TestDataLossAlertIsRepeatedDaily(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		w.ballot("c").give("a")
 		n := w.start("a", named("c", w.job(jobname.Verify, "@yearly")))

@@ -90,7 +90,7 @@ func TestDailyEvents(t *testing.T) {
 }
 
 // Errors that differ only in figures count as equal. Errors of different members do not.
-func TestAlike(t *testing.T) {
+func TestErrorsThatDifferOnlyInNumbersAreAlike(t *testing.T) {
 	for _, test := range []struct {
 		a, b  string
 		alike bool

@@ -64,7 +64,7 @@ func TestTroubledMembersAreObservedMoreOften(t *testing.T) {
 }
 
 // A passive instance reads the records of a job only when the job should have run.
-func TestStandbyAsksSeldom(t *testing.T) {
+func TestStandbyReadsRecordsOnlyWhenARunWasDue(t *testing.T) {
 	tell(t, "2026-03-10T08:59:30Z", func(w *world) {
 		b := w.ballot("c")
 		c := named("c", w.job(jobname.Prune, "0 * * * *"), w.job(jobname.Defrag, "@daily"))
@@ -85,7 +85,7 @@ func TestStandbyAsksSeldom(t *testing.T) {
 }
 
 // The active instance knows its own runs, and reads the records once a term.
-func TestActiveAsksOnce(t *testing.T) {
+func TestActiveInstanceReadsRecordsOncePerTerm(t *testing.T) {
 	tell(t, "2026-03-10T08:59:30Z", func(w *world) {
 		b := w.ballot("c")
 		n := w.start("a", named("c", w.job(jobname.Prune, "0 * * * *"), w.job(jobname.Defrag, "@daily")))
@@ -187,7 +187,7 @@ func TestFleetIsACopy(t *testing.T) {
 }
 
 // Each of the last errors is kept once, the newest first.
-func TestTroubles(t *testing.T) {
+func TestRecentErrorsAreListedOnceNewestFirst(t *testing.T) {
 	tell(t, "2026-03-10T08:59:30Z", func(w *world) {
 		n := w.node("a", named("c"))
 		c := n.clusters[0]

@@ -96,7 +96,7 @@ func TestFirstRunIsInterrupted(t *testing.T) {
 }
 
 // Without a lock, only jobs run that are safe beside another instance.
-func TestUnlocked(t *testing.T) {
+func TestOnlySafeJobsRunWithoutALock(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		var jobs []config.Job
 		for _, name := range jobname.All {
@@ -127,7 +127,7 @@ func TestUnlocked(t *testing.T) {
 }
 
 // An instance without anything to do remains active.
-func TestNothingToDo(t *testing.T) {
+func TestInstanceWithoutWorkStaysActive(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		n := w.node("a", named("c", w.job(jobname.Prune, "0 * * * *")))
 		early := false
@@ -167,7 +167,7 @@ func (unlockedElector) Run(ctx context.Context, lead func(context.Context, elect
 
 // An instance that was suspended starts nothing, even if its context has not ended yet, and does not record failures from
 // that time.
-func TestMayNotAct(t *testing.T) {
+func TestSuspendedInstanceStartsNoRun(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		frozen := false
 		mayAct := func() error {
@@ -207,7 +207,7 @@ func (m mayActElector) Run(ctx context.Context, lead func(context.Context, elect
 
 // A cluster is idle between two attempts of a job, so that another instance may try the job, and
 // during a health check.
-func TestIdle(t *testing.T) {
+func TestClusterIsIdleBetweenAttemptsAndDuringHealthChecks(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		var idle func() bool
 		n := w.node("a", named("c", w.job(jobname.Prune, "0 * * * *"), w.job(jobname.Health, "5 * * * *")))

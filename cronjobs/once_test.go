@@ -109,7 +109,7 @@ func TestOnceWithClockAhead(t *testing.T) {
 }
 
 // While it waits for its second, it does not delay runs of other clusters.
-func TestOnceWaitsBesideOthers(t *testing.T) {
+func TestWaitingOnceDoesNotDelayOtherClusters(t *testing.T) {
 	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
 		one, two := named("c", w.job(jobname.Prune, "0 9 * * *")), named("d", w.job(jobname.Prune, "0 9 * * *"))
 		other := w.node("other", one)
@@ -234,7 +234,7 @@ func TestOnceBesideActiveInstance(t *testing.T) {
 
 // The proof of a backup takes no lock: it may take hours, and a daemon that starts meanwhile must be able to take
 // backups.
-func TestOnceNeedsNoLockForAProof(t *testing.T) {
+func TestOnceVerifiesWithoutALock(t *testing.T) {
 	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
 		b := w.ballot("c")
 		b.give("job") // it could get the lock

@@ -98,7 +98,7 @@ func TestOutage(t *testing.T) {
 
 // An election is not an outage, and a leader for a moment does not end one. The next outage gets its own
 // backup.
-func TestLeaderForAMoment(t *testing.T) {
+func TestBriefLeaderDoesNotEndAnOutage(t *testing.T) {
 	tell(t, "2026-03-10T08:50:00Z", func(w *world) {
 		w.leaderless("08:55:00", "08:55:55", "08:56:05", "08:57:00", // two elections
 			"09:00:00", "09:10:00", "09:10:30", "09:20:00", // one outage

@@ -85,7 +85,7 @@ func TestDue(t *testing.T) {
 }
 
 // A job whose schedule has no slot is never due, except for the first backup of a new cluster.
-func TestDueNever(t *testing.T) {
+func TestJobWithoutSlotsIsNeverDue(t *testing.T) {
 	now := time.Date(2026, 3, 10, 9, 0, 0, 5, time.UTC)
 	never := config.Job{Name: jobname.Prune}
 	for _, p := range []pastRuns{{from: now}, {from: now, neverRan: true}, {last: &status.Record{Slot: now.Add(-time.Hour)}}} {
@@ -157,7 +157,7 @@ func TestDueLeavesNoSlotOut(t *testing.T) {
 }
 
 // Waiting runs enter in the order of their arrival. A run that no longer waits is skipped.
-func TestGate(t *testing.T) {
+func TestGateAdmitsRunsInOrderOfArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g gate
 		g.resize(3) // one place is for snapshots

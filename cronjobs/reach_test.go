@@ -90,7 +90,7 @@ func TestHandoverWithinAMinute(t *testing.T) {
 	}
 }
 
-func TestNoHandoverInAnOutageForAll(t *testing.T) {
+func TestNoHandoverIfAllInstancesShareAnOutage(t *testing.T) {
 	withTwo(t, func(_ *world, first, second *reachingNode) {
 		for _, reach := range []int32{nothing, everything, oneOfTwoStores, everything} {
 			first.reaches.Store(reach)

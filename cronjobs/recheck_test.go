@@ -88,7 +88,7 @@ func TestExtraRunsAreLimited(t *testing.T) {
 	})
 }
 
-func TestAFixedWarningLeavesTheAudit(t *testing.T) {
+func TestFixedWarningDisappearsFromTheAudit(t *testing.T) {
 	tell(t, "2026-03-10T03:59:00Z", func(w *world) {
 		var isFixed atomic.Bool
 		w.do = func(_ context.Context, _ string, run Run) (string, error) {

@@ -182,7 +182,7 @@ func TestWaitingRecordAfterReload(t *testing.T) {
 
 // Each slot without a backup is reported once, even if an instance was killed after a backup, and other
 // records still wait.
-func TestRecount(t *testing.T) {
+func TestEachMissedSlotIsReportedOnce(t *testing.T) {
 	tell(t, "2026-03-10T13:10:00Z", func(w *world) {
 		for _, test := range []struct {
 			waiting []string

@@ -72,7 +72,7 @@ func names(n *node) string {
 
 // After a change of its configuration, a cluster is shown with its earlier state until it is observed again. A
 // record that waits for a store is not lost.
-func TestReloadKeepsWhatIsKnown(t *testing.T) {
+func TestReloadKeepsObservationAndUnsavedRecords(t *testing.T) {
 	tell(t, "2026-03-10T08:59:50Z", func(w *world) {
 		w.add = func(status.Record) (bool, error) { return false, errors.New("store is down") }
 		read := time.Now()
@@ -180,7 +180,7 @@ func TestReloadDoesNotWaitForOthers(t *testing.T) {
 }
 
 // An invalid configuration has no effect, and is shown until a valid one is read.
-func TestWrongReload(t *testing.T) {
+func TestReloadOfInvalidConfigHasNoEffect(t *testing.T) {
 	tell(t, "2026-03-10T08:59:50Z", func(w *world) {
 		n := w.start("a", named("c", w.job(jobname.Verify, "0 * * * *")))
 		loaded := n.Fleet().Config.Loaded
@@ -258,7 +258,7 @@ func TestReloadBeforeTheStart(t *testing.T) {
 }
 
 // With an invalid configuration at the start, the daemon does not run.
-func TestWrongFromTheStart(t *testing.T) {
+func TestInvalidConfigPreventsTheStart(t *testing.T) {
 	wrong := errors.New("etcdha.yaml:3: no such key")
 	_, err := New(Options{Now: time.Now, Load: func() (*config.File, error) { return nil, wrong }})
 	if !errors.Is(err, wrong) {
@@ -350,7 +350,7 @@ func TestEndDuringReload(t *testing.T) {
 
 // Only the line numbers of a cluster are ignored when two configurations are
 // compared.
-func TestUnlined(t *testing.T) {
+func TestConfigComparisonIgnoresOnlyLineNumbers(t *testing.T) {
 	full := config.Cluster{Name: "c", Line: 1, Jobs: []config.Job{{Name: jobname.Prune, Line: 2}}}
 	bare := withoutLines(full)
 

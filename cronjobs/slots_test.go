@@ -137,7 +137,7 @@ func TestRecordsCannotBeRead(t *testing.T) {
 }
 
 // A record that no store accepts is kept in memory, and written when a store accepts it.
-func TestRecordsCannotBeKept(t *testing.T) {
+func TestRejectedRecordIsWrittenLater(t *testing.T) {
 	tell(t, "2026-03-10T08:50:00Z", func(w *world) {
 		offers := 0
 		w.add = func(status.Record) (bool, error) { offers++; return offers == 3, errors.New("connection reset") }
@@ -159,7 +159,7 @@ func TestRecordsCannotBeKept(t *testing.T) {
 }
 
 // If another instance has a record for a slot that was run here, an event is sent.
-func TestDoubled(t *testing.T) {
+func TestSlotRunByTwoInstancesSendsAnEvent(t *testing.T) {
 	tell(t, "2026-03-10T08:50:00Z", func(w *world) {
 		w.do = takes(time.Minute)
 		n := w.start("a", named("c", w.job(jobname.Prune, "0 * * * *")))

@@ -164,7 +164,7 @@ func nextOf(t *testing.T, c config.Cluster, name jobname.Name) string {
 	return ""
 }
 
-func TestTexts(t *testing.T) {
+func TestScalarsAndVariablesAreReadAsText(t *testing.T) {
 	file := read(t, "testdata/right/texts.yaml", world)
 	first, second := file.Webhooks[0], file.Webhooks[1]
 	if first.URL.Reveal() != "https://example.com/hunter2" || second.URL.Reveal() != "https://chat.example.com/hunter2" {
@@ -202,7 +202,7 @@ func TestTexts(t *testing.T) {
 }
 
 // A reference that occurs several times is returned once, with its first line.
-func TestReferenceIsThatOfTheFirstLine(t *testing.T) {
+func TestRepeatedReferenceIsListedWithItsFirstLine(t *testing.T) {
 	file, err := config.ReadData("config.yaml", []byte(`
 clusters:
 - {name: a, endpoints: ["https://10.0.0.11:2379"], auth: {user: root, password: "${SECRET}"}, stores: [s3], jobs: {snapshot: {schedule: "@hourly"}}}
@@ -253,7 +253,7 @@ clusters: [{name: a, endpoints: ["https://10.0.0.11:2379"], stores: [disk], jobs
 }
 
 // A file that is read again gives an equal configuration, so that a reload does not disturb clusters.
-func TestReadAgain(t *testing.T) {
+func TestRereadFileGivesAnEqualConfig(t *testing.T) {
 	for _, path := range []string{"testdata/right/defaults.yaml", "testdata/right/texts.yaml", "../../deploy/config.example.yaml"} {
 		first, again := read(t, path, world), read(t, path, world)
 		if !reflect.DeepEqual(first, again) {

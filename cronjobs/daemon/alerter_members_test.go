@@ -39,7 +39,7 @@ func TestADeadMemberIsReportedBeforeTheNextSlot(t *testing.T) {
 	expect.Equal(t, "hint", s.events[0].Hint, "replace it")
 }
 
-func TestTheExcuseEndsWithTheLock(t *testing.T) {
+func TestDownMemberIsReportedWhenPlannedWorkEnds(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	s.change = memberDown(true)
 	s.run(time.Hour)
@@ -55,7 +55,7 @@ func TestTheExcuseEndsWithTheLock(t *testing.T) {
 	s.run(time.Minute, "cp1 recovery health")
 }
 
-func TestAHostThatHasLeftSaysSoOnce(t *testing.T) {
+func TestRemovedHostReportsItsRemovalOnce(t *testing.T) {
 	s, _, _, cp3 := newSite(t)
 	cp3.local = func(c *status.Cluster) {
 		c.Findings = []status.Finding{{Severity: "warning", Code: "host-left", Text: "cp3 has left", Remedy: "clean it up"}}
@@ -123,7 +123,7 @@ func TestAnAlertStopsNamingAMemberThatIsBack(t *testing.T) {
 	}
 }
 
-func TestPlannedWorkEndsNoAlertOfAZone(t *testing.T) {
+func TestPlannedWorkDoesNotResolveAZoneAlert(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	s.change = healthFails(s, "zone-quorum")
 	s.run(time.Hour, "cp1 failure health")

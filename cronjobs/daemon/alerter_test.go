@@ -127,7 +127,7 @@ func (s *site) pass(d time.Duration) {
 	}
 }
 
-func TestEachDangerIsOneAlertAndOneEnd(t *testing.T) {
+func TestEachDangerSendsOneAlertAndOneRecovery(t *testing.T) {
 	for _, situation := range statustest.Situations {
 		t.Run(situation.Name, func(t *testing.T) {
 			s, _, _, _ := newSite(t)
@@ -229,7 +229,7 @@ func TestALateObservationDoesNotReopenAnAlert(t *testing.T) {
 	s.run(5 * time.Minute)
 }
 
-func TestTwoAlertsAreBetterThanNone(t *testing.T) {
+func TestDaemonWithoutAStoreSendsItsOwnAlert(t *testing.T) {
 	s, _, cp2, _ := newSite(t)
 	cp2.noStore, s.change = true, in("quorum lost")
 	s.run(5*time.Minute, "cp1 emergency member", "cp2 emergency member")
@@ -317,7 +317,7 @@ func TestDaemonsThatStartInAnOutageSendOneAlert(t *testing.T) {
 	s.run(10*time.Minute, "cp1 recovery danger")
 }
 
-func TestTwoClustersWithOneNameAreEachToldOnce(t *testing.T) {
+func TestTwoClustersWithOneNameSendOneNoticeEach(t *testing.T) {
 	s, cp1, cp2, _ := newSite(t)
 	staging := s.add("staging", "4")
 	staging.local = func(c *status.Cluster) { c.Active, c.Here = "staging", true }
@@ -365,7 +365,7 @@ func TestAnUndeliveredNoticeOutlastsARestart(t *testing.T) {
 	s.run(time.Hour, "cp1 notice backups")
 }
 
-func TestAFailedRunOfANamesakeGetsNoEnd(t *testing.T) {
+func TestNoRecoveryForFailedRunOfAnotherClusterWithTheSameName(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	began := s.now
 	s.change = in("job failing")
@@ -389,7 +389,7 @@ func TestAFailedStoreDoesNotHideTheCaptureIntoAnother(t *testing.T) {
 	s.run(10*time.Minute, "cp1 failure snapshot", "cp1 failure capture")
 }
 
-func TestAStoppedCaptureIsOneAlertAndOneEnd(t *testing.T) {
+func TestStoppedCaptureSendsOneAlertAndOneRecovery(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	stop := s.now
 	complete := &stop

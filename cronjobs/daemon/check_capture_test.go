@@ -35,7 +35,7 @@ func TestCheckOfCapture(t *testing.T) {
 }
 
 // A small store beside one that keeps the moments is intended.
-func TestMomentsInOneStoreAreEnough(t *testing.T) {
+func TestPointInTimeRetentionInOneStoreIsEnough(t *testing.T) {
 	c := config.Cluster{
 		Stores:  []config.Store{{Name: "local"}, {Name: "s3"}},
 		Capture: []string{"local", "s3"},

@@ -11,7 +11,7 @@ import (
 )
 
 // The week in which the clocks of Berlin skip an hour, on Sunday, March 29.
-func TestWeek(t *testing.T) {
+func TestScheduleOfAWeekWithAClockChange(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)

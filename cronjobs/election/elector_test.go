@@ -254,7 +254,7 @@ func TestSameName(t *testing.T) {
 }
 
 // The name of the active instance is forgotten when its lease may have ended.
-func TestActiveExpires(t *testing.T) {
+func TestActiveInstanceIsForgottenAfterItsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 11, 22, 33)
 		first, second, third := startThree(w)

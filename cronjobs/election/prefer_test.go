@@ -47,7 +47,7 @@ func TestClustersSpread(t *testing.T) {
 
 // Which instance acts while an alarm forbids a lock. Each case has the list, the instance, and how many
 // instances had time for the due backup.
-func TestActs(t *testing.T) {
+func TestWhichInstanceActsUnderAnAlarm(t *testing.T) {
 	in := func(name string, member uint64) election.Instance {
 		return election.Instance{Name: name, Member: member}
 	}

@@ -13,7 +13,7 @@ import (
 
 // Random failures of instances and of etcd, and work that stops slowly: two instances never act at the same
 // time, none may act after its term, and in the end the preferred one is active.
-func TestStories(t *testing.T) {
+func TestRandomFailuresKeepOneActiveInstance(t *testing.T) {
 	for seed := range rounds.Of[uint64](500, 10) {
 		synctest.Test(t, func(t *testing.T) { story(t, seed) })
 		if t.Failed() {

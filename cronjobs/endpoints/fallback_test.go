@@ -91,7 +91,7 @@ func TestABackupCountsOnlyIfItListsThisHost(t *testing.T) {
 }
 
 // A member without a leader still answers, but grants no lock.
-func TestASingleRunLooksBeyondAMemberWithoutALeader(t *testing.T) {
+func TestSingleRunFallsBackFromALeaderlessMember(t *testing.T) {
 	t.Setenv(stateVariable, t.TempDir())
 	members := etcdtest.Cluster(t, throwaway.Options{Members: 2})
 	etcd := members.Config()

@@ -88,7 +88,7 @@ func (h *oldHost) restore(m *snapshot.Manifest) (*config.File, []string, error) 
 	return f, omitted, err
 }
 
-func TestOneClusterComesBackWithTheCredentialsOfTheShell(t *testing.T) {
+func TestInstallationOfOneClusterIsRestoredWithShellCredentials(t *testing.T) {
 	h := newOldHost(t)
 	m, err := h.seal(t)
 	expect.NoError(t, err)
@@ -114,7 +114,7 @@ func TestOneClusterComesBackWithTheCredentialsOfTheShell(t *testing.T) {
 	expect.Contains(t, fmt.Sprintf("%q %v", c.Rehearsal.Etcd, omitted), `"" [rehearsal.etcd: /opt/etcd]`)
 }
 
-func TestAStoreAtANewPlace(t *testing.T) {
+func TestRestoredInstallationIncludesAMovedStore(t *testing.T) {
 	h := newOldHost(t)
 	for stores, want := range map[string]int{"[main]": 1, "[main, far]": 3} {
 		m, err := h.seal(t, "s3://main", "s3://lost", "[main, far]", stores)
@@ -160,7 +160,7 @@ func TestEachStoreKeepsItsRetention(t *testing.T) {
 	}
 }
 
-func TestNothingIsKeptInDoubt(t *testing.T) {
+func TestUnsafeOrIncompleteInstallationIsNotSaved(t *testing.T) {
 	h := newOldHost(t)
 	for want, change := range map[string][]string{
 		"<nil>":               {"recoveryRecipient: RECOVERY,", ""},

@@ -17,7 +17,7 @@ import (
 )
 
 // Each run reads the newest backup and two others. Old backups have their turn although more are added than read.
-func TestVerificationGoesRound(t *testing.T) {
+func TestBudgetedVerificationReachesOldBackups(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")
@@ -67,7 +67,7 @@ func TestVerificationGoesRound(t *testing.T) {
 }
 
 // A lock or a missing prune keeps more changes than keep.moments promises.
-func TestBudgetReplaysOnlyThePromisedMoments(t *testing.T) {
+func TestBudgetedVerificationReplaysOnlyRetainedChanges(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")

@@ -175,7 +175,7 @@ func TestVerifyResumes(t *testing.T) {
 }
 
 // A backup that is pruned during its verification is not reported as damaged.
-func TestPrunedMeanwhile(t *testing.T) {
+func TestBackupPrunedDuringVerificationIsNotDamaged(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	w.save(3)

@@ -236,7 +236,7 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 }
 
 // A backup remains verified while its report cannot be read for a moment.
-func TestUnreadableReportKeepsProof(t *testing.T) {
+func TestBackupStaysVerifiedWhileItsReportIsUnreadable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	w.save(1)

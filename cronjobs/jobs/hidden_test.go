@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-func TestHiddenChangesAreADanger(t *testing.T) {
+func TestDeletedLockedLogSegmentsAreADanger(t *testing.T) {
 	w := newBucketWorld(t, "lock-mode=GOVERNANCE", "lock-for=30d")
 	w.server.MakeLockBucket(t, "backups")
 	store := w.config.Stores[0].Name

@@ -7,7 +7,7 @@ import (
 )
 
 // The clone of a running machine has the lineage and the term of its original.
-func TestEachNewBackupIsJudged(t *testing.T) {
+func TestOwnershipIsCheckedForEachNewBackup(t *testing.T) {
 	first, next := &snapshot.Backup{Manifest: &snapshot.Manifest{ID: "1"}}, &snapshot.Backup{Manifest: &snapshot.Manifest{ID: "2"}}
 	o := &ownership{Ownership: snapshot.Ownership{Newest: first}, checked: map[string]bool{first.ID: true}}
 	all, later := []*snapshot.Backup{first, next}, o.checkedAt.Add(ownerPeriod)

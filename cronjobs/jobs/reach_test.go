@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestAStoreThatOnlyListsIsNotReached(t *testing.T) {
+func TestStoreThatDeniesReadsIsUnreachable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	var isDenied atomic.Bool

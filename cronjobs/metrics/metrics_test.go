@@ -104,7 +104,7 @@ func TestStoreIsDown(t *testing.T) {
 }
 
 // The last state of members that cannot be observed any more would look healthy.
-func TestMembersOutOfSight(t *testing.T) {
+func TestUnobservableMembersHaveNoSeries(t *testing.T) {
 	w := newWorld(t, healthy("a"))
 	w.of().Err = "no member answers"
 	w.want("cluster_up", `{cluster="a"} 0`)

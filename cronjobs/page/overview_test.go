@@ -158,7 +158,7 @@ func onlyOurs(t *testing.T, d *document) {
 }
 
 // Screen readers and keyboards can use the page: it has a language, headings, labels and unique ids.
-func TestStructure(t *testing.T) {
+func TestPagesAreAccessible(t *testing.T) {
 	pages := map[string]*document{
 		"cluster":  get(t, statustest.Fleet(statustest.In("quorum lost", "production")), "/"),
 		"fresh":    get(t, statustest.Fleet(statustest.In("fresh start", "production")), "/"),

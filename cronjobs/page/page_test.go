@@ -80,7 +80,7 @@ func TestUnfinishedWorkDoesNotHideADeadMember(t *testing.T) {
 }
 
 // The facts at the top of the page: the newest backup, the last proof, and the members that can be lost.
-func TestFacts(t *testing.T) {
+func TestKeyFactsAtTheTopOfThePage(t *testing.T) {
 	for situation, want := range map[string]map[string]string{
 		"healthy": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local; not encrypted",
 			"Proven": "12 hours ago rehearsed: the backup of 2026-07-31 02:02 UTC", "Can lose": "1 of 3 members checked 20 seconds ago"},

@@ -8,7 +8,7 @@ import (
 )
 
 // Cron accepts schedules that do not mean what they seem to say. Each doubt has a hint with the schedule that does.
-func TestDoubt(t *testing.T) {
+func TestMisleadingSchedulesGetAHint(t *testing.T) {
 	for spec, want := range map[string]string{
 		"*/90 * * * *": `"*/90" means minute 0 of each hour, not every 90 minutes; write "@every 90m", or a step that divides 60`,
 		"*/45 * * * *": `"*/45" means minutes 0 and 45 of each hour, not every 45 minutes; write "@every 45m", or a step that divides 60`,

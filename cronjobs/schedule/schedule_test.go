@@ -294,7 +294,7 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-func TestDescriptorWithoutItsSign(t *testing.T) {
+func TestDescriptorWithoutAtSignGetsAHint(t *testing.T) {
 	if _, err := schedule.Parse("hourly", time.UTC); fail.Hint(err) != `write "@hourly"` {
 		t.Errorf("%v, with hint %q", err, fail.Hint(err))
 	}

@@ -68,7 +68,7 @@ func TestHeadlineIsTheWorstReason(t *testing.T) {
 }
 
 // Quorum and emergencies are judged even without a finding about them.
-func TestQuorumAndEmergencyByThemselves(t *testing.T) {
+func TestQuorumLossAndEmergencyAreReportedWithoutAFinding(t *testing.T) {
 	for want, happens := range map[string]func(*status.Cluster){
 		"danger: m1 has had no leader for 2 minutes, and its data has not been backed up yet": func(c *status.Cluster) {
 			c.Emergency = &status.Emergency{Member: "m1", Since: statustest.Now.Add(-2 * time.Minute)}
@@ -206,7 +206,7 @@ func TestMemberCutOff(t *testing.T) {
 }
 
 // While quorum is lost, that is the first reason, and no command is suggested that would wait for quorum.
-func TestNothingThatWaitsForQuorum(t *testing.T) {
+func TestHintsNeedNoQuorumWhileItIsLost(t *testing.T) {
 	c := statustest.In("overdue", "production")
 	lost := statustest.In("quorum lost", "production")
 	c.Quorum, c.Margin, c.Members, c.Findings, c.Emergency = false, -1, lost.Members, lost.Findings, lost.Emergency
@@ -226,7 +226,7 @@ func TestNothingThatWaitsForQuorum(t *testing.T) {
 }
 
 // Members that were last seen long ago may be healthy again: nothing is suggested for them.
-func TestNothingFromAnOldObservation(t *testing.T) {
+func TestStaleObservationIsOnlyReportedAsStale(t *testing.T) {
 	for _, situation := range []string{"quorum lost", "two clusters", "alarm", "at quota"} {
 		c := statustest.In(situation, "production")
 		c.Emergency, c.Observed = nil, statustest.Now.Add(-6*time.Minute)

@@ -12,7 +12,7 @@ import (
 var shortInGate = map[string][]string{
 	"./cmd/etcdha/command":   {"TestEveryCommandRefusesAStrayArgument", "TestHelpHasEveryFlag"},
 	"./cronjobs":             {"TestRandomDays"},
-	"./cronjobs/election":    {"TestStories"},
+	"./cronjobs/election":    {"TestRandomFailuresKeepOneActiveInstance"},
 	"./cronjobs/jobs":        {"TestSamplesTakeTurns", "TestErrorsNameNoFlags"},
 	"./cronjobs/schedule":    {"TestMinutesAroundChanges", "TestMinutesOfMonths"},
 	"./e2e":                  {"TestNightlyScripts", "TestNightlyHostScripts"},
