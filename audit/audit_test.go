@@ -43,6 +43,7 @@ func sound(t *testing.T) *observation {
 	o.nodes = append(o.nodes, node{name: "worker-1", addresses: []string{"192.0.2.9"}, ready: true, kubelet: "v1.34.1"})
 	o.clients = append(o.clients, client{name: "kubelet", file: "/etc/kubernetes/kubelet.conf", node: "worker-1", server: "api.example.com:6443"},
 		client{name: yourKubectl, file: "/root/.kube/config", server: "api.example.com:6443"})
+
 	o.endpoint = &endpoint{address: "api.example.com:6443", source: "kubeadm's configuration", resolved: []string{"192.0.2.100"}, dialed: 20, servers: 3}
 	o.virtualIPs = map[string][]string{"192.0.2.100": {"cp-1", "cp-2", "cp-3"}}
 	o.schedules = []schedule{{name: "CronJob kube-system/etcd-backup"}}
@@ -50,9 +51,11 @@ func sound(t *testing.T) *observation {
 		o.components[i].credentials = []credential{{"/pki/apiserver-etcd-client.crt", certificate(365*day, "")}}
 		o.components[i].authorities = []credential{authority("kubernetes", 3650*day), authority("etcd-ca", 3650*day)}
 	}
+
 	for _, name := range electedComponents {
 		o.leases = append(o.leases, lease{component: name, holder: "cp-1", renewed: now.Add(-time.Second), created: now.Add(-100 * day), changes: 7, duration: 15 * time.Second})
 	}
+
 	for _, n := range o.nodes[:3] {
 		o.components = append(o.components, component{name: etcdName, node: n.name, version: "3.6.16-0", state: Up, config: []string{}, args: []string{
 			"--feature-gates=InitialCorruptCheck=true", "--listen-client-urls=https://127.0.0.1:2379,https://" + n.addresses[0] + ":2379",
@@ -60,6 +63,7 @@ func sound(t *testing.T) *observation {
 		}})
 	}
 	o.watch(t, "m1 leader\nm2\nm3")
+
 	o.disks = []disk{{"m1", 4 * time.Millisecond, 2 * time.Millisecond}, {"m2", 4 * time.Millisecond, 2 * time.Millisecond}, {"m3", 5 * time.Millisecond, 0}}
 	o.stores = []store{bucket(status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Rehearsed})}
 	o.stores[0].lastDryRun = status.Record{Passed: true, Finished: now.Add(-9 * day)}
@@ -610,10 +614,12 @@ func TestChecks(t *testing.T) {
 	for _, c := range Checks() {
 		seen[c.ID] = make(map[Verdict]bool)
 	}
+
 	for _, c := range troubles {
 		o := sound(t)
 		c.change(t, o)
 		o.adoptBackups()
+
 		var got []string
 		for _, r := range run(o, Checks(), nil) {
 			seen[r.ID][min(r.Verdict, Warning)] = true
@@ -633,6 +639,7 @@ func TestChecks(t *testing.T) {
 		}
 		story.WriteString("# " + c.name + "\n" + strings.Join(got, "\n") + "\n\n")
 	}
+
 	const file = "testdata/checks.txt"
 	if *update {
 		if err := os.WriteFile(file, []byte(story.String()), 0o644); err != nil {
@@ -646,6 +653,7 @@ func TestChecks(t *testing.T) {
 	if got := story.String(); got != string(want) {
 		t.Errorf("%s differs; -update writes it anew. Now:\n%s", file, got)
 	}
+
 	for id, verdicts := range seen {
 		for _, v := range []Verdict{Passed, NotChecked, Warning} {
 			if !verdicts[v] {

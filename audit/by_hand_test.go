@@ -28,10 +28,12 @@ func byHand(t *testing.T, o *observation) {
 		"var/lib/kubernetes/scheduler.yaml": "kind: KubeSchedulerConfiguration\nclientConnection:\n  kubeconfig: /var/lib/kubernetes/scheduler.kubeconfig\n" +
 			"leaderElection:\n  leaderElect: true\n",
 	})
+
 	var processes []process
 	for line := range strings.Lines(strings.TrimSpace(unitProcesses)) {
 		processes = append(processes, process{args: strings.Fields(line), root: root, environment: []string{}})
 	}
+
 	o.nodes, o.components = o.nodes[3:], nil
 	o.clients = append(o.clients[3:], client{name: yourKubectl, file: "admin.kubeconfig", server: "192.0.2.2:6443"})
 	for i := range o.servers {
@@ -40,6 +42,7 @@ func byHand(t *testing.T, o *observation) {
 	for i := range o.leases {
 		o.leases[i].holder = "controller-1"
 	}
+
 	o.thisHost = node{name: "controller-1", addresses: []string{"192.0.2.1"}}
 	o.readProcesses(&files{t.Context(), slog.New(slog.DiscardHandler)}, processes)
 	o.dropUnrelated()

@@ -17,6 +17,7 @@ func TestClientCertificates(t *testing.T) {
 		return "clusters: [{name: c, cluster: {server: 'https://127.0.0.1:6443'}}]\nusers: [{name: u, user: {" + user + "}}]\n" +
 			"contexts: [{name: c, context: {cluster: c, user: u}}]\ncurrent-context: c\n"
 	}
+
 	root := t.TempDir()
 	write(t, root, map[string]string{
 		"pki/etcd.crt":    string(key) + string(text),
@@ -25,6 +26,7 @@ func TestClientCertificates(t *testing.T) {
 		"password.conf":   kubeconfig("token: hunter2"),
 		"certificate.pem": "no certificate",
 	})
+
 	var processes []process
 	for _, args := range [][]string{
 		{"kube-apiserver", "--etcd-certfile=/pki/etcd.crt", "--kubelet-client-certificate=/certificate.pem", "--proxy-client-cert-file=/missing.crt"},
@@ -32,8 +34,10 @@ func TestClientCertificates(t *testing.T) {
 	} {
 		processes = append(processes, process{args: args, root: root})
 	}
+
 	o := &observation{thisHost: node{name: "cp-1"}}
 	o.readProcesses(&files{t.Context(), slog.New(slog.DiscardHandler)}, processes)
+
 	var found []string
 	add := func(user string, c credential) {
 		if c.cert != nil && !c.cert.Equal(cert) {

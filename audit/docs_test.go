@@ -21,9 +21,11 @@ func TestTimesInTheDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o := &observation{}
 	election, _ := o.electionPause()
 	takeover := component{}.election().takeover()
+
 	for part, times := range map[string][]time.Duration{
 		"API":                                   {staleServerTime},
 		"API, if a host of external etcd fails": {etcdConnectionTimeout},
@@ -51,12 +53,14 @@ func TestReport(t *testing.T) {
 	o.lease(schedulerName).holder = "cp-2"
 	o.stores[0].Backups = append(o.stores[0].Backups[:0], status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Verified})
 	o.adoptBackups()
+
 	skip := map[string]string{"endpoint-redundant": "two load balancers of the provider"}
 	report := Report{Summary: o.summary(), Results: run(o, Checks(), skip), Losses: o.losses()}
 	got, err := json.MarshalIndent(report, "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file := filepath.Join("testdata", "report.json")
 	if *update {
 		if err := os.WriteFile(file, append(got, '\n'), 0o644); err != nil {

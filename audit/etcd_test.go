@@ -29,6 +29,7 @@ func startEtcd(t *testing.T) (root, reader etcdclient.Config, etcd *clientv3.Cli
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { etcd.Close() })
+
 	for _, do := range []func() error{
 		func() error { _, err := etcd.UserAdd(t.Context(), "root", "hunter2"); return err },
 		func() error { _, err := etcd.UserGrantRole(t.Context(), "root", "root"); return err },
@@ -39,6 +40,7 @@ func startEtcd(t *testing.T) (root, reader etcdclient.Config, etcd *clientv3.Cli
 			t.Fatal(err)
 		}
 	}
+
 	reader = root
 	reader.User, reader.Password = "reader", "hunter3"
 	return root, reader, etcd
@@ -47,6 +49,7 @@ func startEtcd(t *testing.T) (root, reader etcdclient.Config, etcd *clientv3.Cli
 // A user of etcd without any role is enough for all checks, with alarms and during a downgrade, too.
 func TestEtcdWithoutRights(t *testing.T) {
 	root, reader, etcd := startEtcd(t)
+
 	audit := func(as etcdclient.Config) []string {
 		members := membership.Connect(as, time.Now)
 		defer members.Close()
@@ -60,6 +63,7 @@ func TestEtcdWithoutRights(t *testing.T) {
 		}
 		return all
 	}
+
 	same := func() []string {
 		t.Helper()
 		got, want := audit(reader), audit(root)
@@ -68,12 +72,14 @@ func TestEtcdWithoutRights(t *testing.T) {
 		}
 		return got
 	}
+
 	sound := same()
 	for _, want := range []string{"upgrade-downgrade ok", "etcd-alarms ok", "etcd-tls ok"} {
 		if !slices.Contains(sound, want) {
 			t.Errorf("a sound member: got %q, want %q among them", sound, want)
 		}
 	}
+
 	status, err := etcd.Status(t.Context(), root.Endpoints[0])
 	if err != nil {
 		t.Fatal(err)
@@ -89,6 +95,7 @@ func TestEtcdWithoutRights(t *testing.T) {
 	if _, err := etcd.Downgrade(t.Context(), clientv3.DowngradeEnable, "3.6"); err != nil {
 		t.Fatal(err)
 	}
+
 	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType_CORRUPT}
 	if _, err := pb.NewMaintenanceClient(etcd.ActiveConnection()).Alarm(t.Context(), alarm); err != nil {
 		t.Fatal(err)

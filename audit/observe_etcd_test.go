@@ -74,6 +74,7 @@ func TestPortsWithoutCertificate(t *testing.T) {
 		return s
 	}
 	open := start(tls.NoClientCert, tls.VersionTLS13)
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +82,7 @@ func TestPortsWithoutCertificate(t *testing.T) {
 	rpc := grpc.NewServer(grpc.Creds(credentials.NewServerTLSFromCert(&open.TLS.Certificates[0])))
 	go func() { _ = rpc.Serve(listener) }() // until Stop
 	t.Cleanup(rpc.Stop)
+
 	for _, c := range []struct {
 		name, url     string
 		open, refused bool

@@ -28,15 +28,18 @@ func TestSettingsInFiles(t *testing.T) {
 		}
 	}
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
+
 	scheduler := component{name: schedulerName, args: []string{"--config=/scheduler.yaml", "--leader-elect-retry-period=1s"}}
 	if !scheduler.hasUnreadConfig() {
 		t.Error("the configuration was not read, and does not count as unknown")
 	}
+
 	scheduler.readSettings(f, root)
 	e := scheduler.election()
 	expect.Equal(t, "has an unread configuration", scheduler.hasUnreadConfig(), false)
 	expect.Equal(t, "lease duration", e.lease.String(), "40s")
 	expect.Equal(t, "retry period", e.retry.String(), "1s")
+
 	for file, want := range map[string]string{"/enc.yaml": "secretbox", "/broken.yaml": "", "/missing.yaml": ""} {
 		apiserver := component{name: apiserverName, args: []string{"--encryption-provider-config=" + file}}
 		apiserver.readSettings(f, root)
@@ -113,6 +116,7 @@ func TestProcessesOfAnotherCluster(t *testing.T) {
 	}
 	processes := []process{{args: []string{"/usr/bin/kube-scheduler", "--kubeconfig=/scheduler.conf"}, root: root}, {args: []string{"etcd"}, root: root}}
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
+
 	for _, c := range []struct {
 		name                string
 		here                node

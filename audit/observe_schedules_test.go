@@ -24,10 +24,12 @@ func TestCronJobs(t *testing.T) {
 	c.objects["/apis/batch/v1/cronjobs"] = `{"items":[` + job("nightly", "etcdctl --endpoints=$E snapshot save /backup/db", "") + `,` +
 		job("etcdha-production-snapshot", "etcdha daemon --once=snapshot", `"suspend":true,`) + `,` + job("etcdha-production-verify", "etcdha daemon --once=verify", "") + `,` +
 		job("etcd-backup", "/run.sh", "") + `,` + job("etcd-backup-cleanup", "/run.sh", "") + `,` + job("db-backup", "pg_dump", "") + `]}`
+
 	seen := &observation{missing: make(map[part]string)}
 	if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, s := range seen.schedules {
 		got = append(got, s.name+" "+s.paused)
@@ -77,6 +79,7 @@ func TestSchedulesOfAHost(t *testing.T) {
 		"usr/lib/systemd/system/etcd-backup.timer":   "[Timer]\nOnCalendar=hourly\n",
 		"usr/lib/systemd/system/etcd-backup.service": "[Service]\nExecStart=/usr/local/bin/backup\n",
 	})
+
 	enabled := filepath.Join(root, "etc/systemd/system/timers.target.wants")
 	if err := os.MkdirAll(enabled, 0o700); err != nil {
 		t.Fatal(err)
@@ -84,6 +87,7 @@ func TestSchedulesOfAHost(t *testing.T) {
 	if err := os.Symlink(filepath.Join(root, "usr/lib/systemd/system/save.timer"), filepath.Join(enabled, "save.timer")); err != nil {
 		t.Fatal(err)
 	}
+
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
 	want := []schedule{{name: "cron file backups on cp-1", host: "cp-1"}, {name: "systemd timer save.timer on cp-1", host: "cp-1"}}
 	if diff := cmp.Diff(want, f.schedules(root, "cp-1"), cmp.AllowUnexported(schedule{})); diff != "" {
@@ -131,6 +135,7 @@ func TestVirtualIPs(t *testing.T) {
 		"etc/other.conf":                 "virtual_ipaddress { 192.0.2.101 }\n",
 	})
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
+
 	for _, c := range []struct {
 		args []string
 		want []string
@@ -143,12 +148,14 @@ func TestVirtualIPs(t *testing.T) {
 			t.Errorf("%v: got %v, expected %v", c.args, got, c.want)
 		}
 	}
+
 	c := newCluster(t)
 	c.objects["/api/v1/pods"] = `{"items":[{"metadata":{"namespace":"kube-system"},"spec":{"containers":[{"image":"ghcr.io/kube-vip/kube-vip:v1.0.1","args":["manager"],"env":[{"name":"address","value":"2001:db8::100,192.0.2.100"}]}]}}]}`
 	seen := &observation{missing: make(map[part]string)}
 	if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, address := range []string{"2001:db8::100", "192.0.2.100"} {
 		if got := seen.virtualIPs[address]; !slices.Equal(got, []string{"cp-1.example.com"}) {
 			t.Errorf("kube-vip: %v", seen.virtualIPs)

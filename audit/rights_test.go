@@ -23,6 +23,7 @@ func TestRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen.api.readKeys(t.Context())
+
 	role := renderedRole(t)
 	used := make([]bool, len(role.Rules))
 	for _, request := range c.requests() {
@@ -33,6 +34,7 @@ func TestRights(t *testing.T) {
 		}
 		used[i] = true
 	}
+
 	for i, r := range role.Rules {
 		if !used[i] {
 			t.Errorf("the audit does not need %v of %v", r.Verbs, append(r.Resources, r.NonResourceURLs...))
@@ -41,6 +43,7 @@ func TestRights(t *testing.T) {
 			t.Errorf("%v of %v is more than reading", r.Verbs, r.Resources)
 		}
 	}
+
 	page, err := os.ReadFile("../docs/audit.md")
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +70,7 @@ clusters:
 	if err := os.WriteFile(name, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	file, err := config.Read(name, config.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +83,7 @@ clusters:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var role rbacv1.ClusterRole
 	for object := range strings.SplitSeq(string(objects), "\n---\n") {
 		if strings.Contains(object, "\nkind: ClusterRole\n") {

@@ -54,6 +54,7 @@ func newCluster(t *testing.T) *cluster {
 	c := &cluster{asked: func() {}}
 	c.Server = http2test.NewServer(t, c)
 	c.host, c.port, _ = net.SplitHostPort(c.Listener.Addr().String())
+
 	slice := fmt.Sprintf(`{"ports":[{"port":%s}],"endpoints":[{"addresses":["%s"]}]}`, c.port, c.host)
 	kubeadm, _ := json.Marshal("controlPlaneEndpoint: " + c.Listener.Addr().String())
 	c.objects = map[string]string{
@@ -86,12 +87,14 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, `{"message":"Internal error occurred: failed calling webhook \"guard.example.com\": failed to call webhook: context deadline exceeded"}`)
 		return
 	}
+
 	c.mu.Lock()
 	c.paths = append(c.paths, r.URL.Path)
 	c.mu.Unlock()
 	if !c.clock.IsZero() {
 		w.Header().Set("Date", c.clock.Format(http.TimeFormat))
 	}
+
 	object, ok := c.objects[r.URL.Path]
 	if !ok || r.URL.Path == c.refuse {
 		w.WriteHeader(http.StatusForbidden)
@@ -128,26 +131,31 @@ func TestStoreHangs(t *testing.T) {
 	}
 	dead := make(chan struct{})
 	defer close(dead)
+
 	seen := observe(ctx, Options{Kubeconfig: c.kubeconfig(t), Now: time.Now, Log: slog.New(slog.DiscardHandler), Stores: []Store{{
 		URL: "file:///mnt/backups", Open: func(context.Context) (*snapshot.Catalog, error) { <-dead; return nil, nil },
 	}}})
+
 	if len(seen.servers) != 1 {
 		t.Fatalf("got the apiservers %+v, want 1", seen.servers)
 	}
 	expect.ErrorIs(t, seen.servers[0].err, nil)
 	expect.Equal(t, "node of the apiserver", seen.servers[0].node, "cp-1.example.com")
+
 	if seen.endpoint == nil {
 		t.Fatal("got no common address, want one")
 	}
 	expect.Equal(t, "apiservers behind the common address", seen.endpoint.servers, 1)
 	expect.Equal(t, "unhealthy answers of the common address", seen.endpoint.unhealthy, 0)
 	expect.Equal(t, "connections to the common address", seen.endpoint.dialed, 21)
+
 	if l := seen.lease(schedulerName); l == nil || l.holder != "cp-1.example.com" {
 		t.Errorf("lease: %+v", l)
 	}
 	if work := seen.nodes[0].workloads; len(work) > 0 {
 		t.Errorf("Pods that tolerate the taint are workloads: %v", work)
 	}
+
 	if len(seen.stores) != 1 {
 		t.Fatalf("got the stores %+v, want 1", seen.stores)
 	}
@@ -199,6 +207,7 @@ func TestWebhooks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, f := range report.Results[0].Findings {
 		got = append(got, f.Text)
@@ -271,15 +280,18 @@ func TestNodes(t *testing.T) {
 	if got := o.summary(); got != "3 control-plane nodes, stacked etcd with 3 voters, behind api.example.com:6443" {
 		t.Error(got)
 	}
+
 	m := o.etcd.Members[1]
 	m.PeerURLs, m.ClientURLs = []string{"https://CP-2.example.com:2380"}, nil
 	if got := o.nodeOf(&m); got != "cp-2" {
 		t.Errorf("the member of cp-2 runs on %q", got)
 	}
+
 	o.nodes, o.servers, o.endpoint = nil, nil, nil
 	if got := o.summary(); got != "etcd with 3 voters" {
 		t.Errorf("without the API: %s", got)
 	}
+
 	for key, want := range map[string]bool{controlPlaneLabel: true, corev1.TaintNodeUnschedulable: false} {
 		n := newNode(&corev1.Node{Spec: corev1.NodeSpec{Taints: []corev1.Taint{{Key: key, Effect: corev1.TaintEffectNoSchedule}}}})
 		if n.tainted != want {

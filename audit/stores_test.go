@@ -29,6 +29,7 @@ func TestPruner(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &snapshot.Catalog{Store: store, Cluster: "production"}
+
 	hour := 0
 	for _, ran := range []struct{ job, instance, want string }{
 		{"snapshot", "cp-1", ""},
@@ -57,11 +58,13 @@ func TestKeptFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
+
 	store, err := file.Open(t.Context(), &url.URL{Path: filepath.Join(t.TempDir(), "store")}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &snapshot.Catalog{Store: store, Cluster: "production"}
+
 	key := filepath.Join(t.TempDir(), "server", "token")
 	if err := errors.Join(os.Mkdir(filepath.Dir(key), 0o700), os.WriteFile(key, []byte("the token of k3s"), 0o600)); err != nil {
 		t.Fatal(err)
@@ -74,6 +77,7 @@ func TestKeptFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
@@ -82,6 +86,7 @@ func TestKeptFiles(t *testing.T) {
 	if err := recipients.Add(identity.Recipient().String()); err != nil {
 		t.Fatal(err)
 	}
+
 	for i, save := range []struct {
 		files *snapshot.Files
 		want  bool
@@ -94,6 +99,7 @@ func TestKeptFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		seen, err := Store{Open: func(context.Context) (*snapshot.Catalog, error) { return c, nil }}.read(t.Context())
 		if err != nil {
 			t.Fatalf("after %d backups: %v", i+1, err)
@@ -101,6 +107,7 @@ func TestKeptFiles(t *testing.T) {
 		expect.Equal(t, fmt.Sprintf("has keys after %d backups", i+1), seen.hasKeys, save.want)
 		expect.Equal(t, "number of backups", len(seen.Backups), i+1)
 	}
+
 	backups, _, err := c.List(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -111,6 +118,7 @@ func TestKeptFiles(t *testing.T) {
 		if err := c.AddReport(t.Context(), b, found); err != nil {
 			t.Fatal(err)
 		}
+
 		seen, err := Store{Open: func(context.Context) (*snapshot.Catalog, error) { return c, nil }}.read(t.Context())
 		if err != nil {
 			t.Fatalf("after damage of %s: %v", b.ID, err)
@@ -134,6 +142,7 @@ func TestRunsOfAnotherClusterWithTheSameNameAreIgnored(t *testing.T) {
 	}
 	c := &snapshot.Catalog{Store: store, Cluster: "production"}
 	own := &snapshot.Ownership{Lineage: "a-1", SharedSince: now.Add(time.Minute)}
+
 	for hour, ran := range []struct{ dir, instance, want string }{
 		{"snapshot", "cp-1", "cp-1"},
 		{"snapshot", "clone", "cp-1"},
