@@ -135,6 +135,7 @@ func follow(t *testing.T, c *membershiptest.Cluster, remedy string) {
 			t.Fatalf("%s\n%v (hint: %s)", remedy, err, fail.Hint(err))
 		}
 	}
+
 	for _, typed := range regexp.MustCompile(`stop (\S+), then|member (remove|replace) ([^\s;]+)|(alarm disarm)`).FindAllStringSubmatch(remedy, -1) {
 		switch {
 		case typed[1] != "":
@@ -155,6 +156,7 @@ func follow(t *testing.T, c *membershiptest.Cluster, remedy string) {
 			}
 		}
 	}
+
 	if o := lookFrom(t, c); len(o.Alarms) > 0 || o.State().Count().Able != o.State().Count().Voters {
 		t.Errorf("%s\nleaves %s, and the alarms %v", remedy, o.State().Count(), o.Alarms)
 	}

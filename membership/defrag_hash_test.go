@@ -14,6 +14,7 @@ import (
 func TestDefragComparesTheVotersOnce(t *testing.T) {
 	c := &countingHashes{Cluster: membershiptest.New(t, "m1 leader\nm2\nm3 blamed"), asked: make(map[string]int)}
 	var last *membership.Observation
+
 	err := membership.Defrag(t.Context(), membership.DefragOptions{
 		Client: c, Observe: lookAt(c.Cluster), Who: "an operator", Progress: func(membership.DefragProgress) {},
 		Observed: func(o *membership.Observation) { last = o },
@@ -21,6 +22,7 @@ func TestDefragComparesTheVotersOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, endpoint := range c.Endpoints() {
 		if n := c.asked[endpoint]; n != 1 {
 			t.Errorf("%s computed %d hashes", endpoint, n)

@@ -190,6 +190,7 @@ func TestDefragKeepsOthersOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	began := c.Now()
 	told, err := defragment(t, c)
 	if _, ok := errors.AsType[*membership.LockedError](err); !ok || len(c.Changes()) > 0 {
@@ -201,6 +202,7 @@ func TestDefragKeepsOthersOut(t *testing.T) {
 	if waited := c.Now().Sub(began); waited < membership.LockWait || waited > membership.LockWait+5*time.Second {
 		t.Errorf("waited %s, want %s", waited, membership.LockWait)
 	}
+
 	if err := other.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -32,9 +32,11 @@ func TestAuthentication(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	config := c.Config()
 	config.User, config.Password = "reader", "hunter3"
 	reader := connect(t, config)
+
 	_, lockErr := reader.Lock(t.Context(), []string{at}, "reader")
 	_, hashErr := reader.Hash(t.Context(), at, 0)
 	promote := membership.Step{Step: quorum.Step{Kind: quorum.Promote, ID: 1}}
@@ -51,6 +53,7 @@ func TestAuthentication(t *testing.T) {
 		}
 		expect.Omits(t, err, "hunter") // the password
 	}
+
 	if got := seen(look(t, reader, at)); got != "m1 leader able" {
 		t.Errorf("the reader sees %s", got)
 	}

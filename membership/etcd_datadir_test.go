@@ -18,6 +18,7 @@ func TestDataOwner(t *testing.T) {
 	if owner := membership.DataOwner(dir); owner != 0 {
 		t.Errorf("an empty directory belongs to %s", owner)
 	}
+
 	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(uint64(0xbeef)), ClusterID: new(uint64(1))})
 	if err != nil {
 		t.Fatal(err)
@@ -35,6 +36,7 @@ func TestDataOwner(t *testing.T) {
 	if owner := membership.DataOwner(dir); owner != 0xbeef {
 		t.Errorf("it belongs to %s", owner)
 	}
+
 	files, err := filepath.Glob(filepath.Join(dir, "member", "wal", "*.wal"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("%v, %v", files, err)

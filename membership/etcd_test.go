@@ -168,6 +168,7 @@ func indexOf(o *membership.Observation, name string) int {
 func TestRealChanges(t *testing.T) {
 	t.Parallel()
 	c, client := startCluster(t, 3, 0)
+
 	roles := func() (leader, follower *membership.Member) {
 		wait.Until(t, "a member leads", func(context.Context) error {
 			o := look(t, client, c.Config().Endpoints...)
@@ -181,6 +182,7 @@ func TestRealChanges(t *testing.T) {
 		})
 		return leader, follower
 	}
+
 	leader, follower := roles()
 	const unused = "https://127.0.0.1:1"
 	step := func(kind quorum.Kind, id quorum.ID, urls ...string) membership.Step {
@@ -196,6 +198,7 @@ func TestRealChanges(t *testing.T) {
 			return wait.That(done || errors.Is(err, want), "got %v", err)
 		})
 	}
+
 	at := leader.Endpoint
 	ask(at, step(quorum.AddLearner, 0, unused), nil)
 	ask(at, step(quorum.AddLearner, 0, unused), membership.ErrExists)
@@ -209,6 +212,7 @@ func TestRealChanges(t *testing.T) {
 			}
 		}
 	}
+
 	ask(at, step(quorum.Promote, learner), membership.ErrNotReady)
 	ask(follower.Endpoint, step(quorum.Promote, learner), membership.ErrNotReady)
 	ask(at, step(quorum.Promote, follower.ID), membership.ErrNotLearner)
@@ -216,6 +220,7 @@ func TestRealChanges(t *testing.T) {
 	ask(at, step(quorum.Update, learner, "https://127.0.0.1:3"), nil)
 	ask(at, step(quorum.Remove, learner), nil)
 	ask(at, step(quorum.Remove, learner), membership.ErrNotFound)
+
 	leader, follower = roles() // the leader can have changed on a busy machine
 	at = leader.Endpoint
 	ask(follower.Endpoint, step(quorum.MoveLeader, follower.ID), membership.ErrNotLeader)
@@ -223,6 +228,7 @@ func TestRealChanges(t *testing.T) {
 	if o := look(t, client, at); o.Leader != follower.ID || len(o.Members) != 3 {
 		t.Errorf("now it is %s", seen(o))
 	}
+
 	c.KillMember(c.Members[nameIndex(leader.Name)])
 	wait.Until(t, "the server refuses a fourth member beside one that is down", func(context.Context) error {
 		err := client.Change(t.Context(), follower.Endpoint, step(quorum.AddLearner, 0, follower.PeerURLs...))
@@ -241,6 +247,7 @@ func TestClusterWithoutSpace(t *testing.T) {
 			return client.LockAt(t.Context(), membership.LockOptions{Key: membership.LockKey, Endpoints: []string{at}, Who: who, TTL: longTTL})
 		}
 	}
+
 	early := acquire(t, lock("who came before the alarm"))
 	value := strings.Repeat("x", 256<<10)
 	wait.Until(t, "etcd refuses a write", func(context.Context) error {
@@ -250,6 +257,7 @@ func TestClusterWithoutSpace(t *testing.T) {
 		}
 		return nil
 	})
+
 	o := look(t, client, at)
 	if !o.Alarmed(membership.NoSpace) {
 		t.Errorf("got the alarms %v, want %v", o.Alarms, membership.NoSpace)
@@ -259,6 +267,7 @@ func TestClusterWithoutSpace(t *testing.T) {
 	if errs := o.Members[0].Status.Errors; len(errs) > 0 {
 		t.Errorf("beside the alarm: %q", errs)
 	}
+
 	if locked := refused(t, lock("one")); locked.Who != "who came before the alarm" {
 		t.Errorf("lock beside another: %v", locked)
 	}
@@ -269,6 +278,7 @@ func TestClusterWithoutSpace(t *testing.T) {
 		_, err := lock("one")()
 		return wait.That(errors.Is(err, membership.ErrAlarmed), "got %v", err)
 	})
+
 	if _, err := etcd.Compact(t.Context(), o.Members[0].Status.Revision, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}

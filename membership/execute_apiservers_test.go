@@ -33,6 +33,7 @@ func (h *hosts) Withdraw(ctx context.Context, clusterID uint64, members []member
 	if clusterID != 0xcdf818194e3a8c32 {
 		return fmt.Errorf("cluster %x", clusterID)
 	}
+
 	if h.takes > 0 {
 		_ = h.c.Sleep(ctx, h.takes)
 		h.takes = 0
@@ -44,6 +45,7 @@ func (h *hosts) Withdraw(ctx context.Context, clusterID uint64, members []member
 			return err
 		}
 	}
+
 	var names []string
 	for _, m := range members {
 		names = append(names, m.Label())
@@ -52,6 +54,7 @@ func (h *hosts) Withdraw(ctx context.Context, clusterID uint64, members []member
 		h.marks, h.told = names, h.c.Now()
 		h.log = append(h.log, "withdraw "+strings.Join(names, " "))
 	}
+
 	used := &membership.StillUsed{Members: names, Type: h.types}
 	for host, after := range h.follows {
 		if after == 0 || h.c.Now().Sub(h.told) < after {
@@ -94,9 +97,11 @@ func TestApiserversFirst(t *testing.T) {
 		}
 		return nil
 	}
+
 	if _, err := op.Run(t.Context(), membership.Remove("m3")); err != nil {
 		t.Fatal(err)
 	}
+
 	op.reads(t, `
 		plan: remove m3
 		waiting to remove m3: m3 may still be used by kube-apiserver on cp-1, cp-2
@@ -176,7 +181,9 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	op := newOperator(c, c)
 	op.Apiservers, op.Wait = h, time.Minute
 	began := c.Now()
+
 	_, err := op.Run(t.Context(), membership.Remove("m3"))
+
 	used, is := errors.AsType[*membership.StillUsed](err)
 	if !is {
 		t.Fatalf("got the error %v, want a StillUsed", err)
@@ -189,6 +196,7 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	if hint := fail.Hint(err); hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
 		t.Errorf("hint %q", hint)
 	}
+
 	// The minute starts when the last apiserver has followed, not when the first was asked.
 	if took := c.Now().Sub(began); took < 100*time.Second || took > 110*time.Second {
 		t.Errorf("the command took %s", took)

@@ -92,6 +92,7 @@ func (d drama) play(t *testing.T, dies int) (calls int) {
 	writes := !strings.Contains(d.cluster, "nospace") && !strings.Contains(d.cluster, "corrupt")
 	first := &mortal{Operator: c.NewOperator(), cluster: c, dies: dies}
 	second := &mortal{Operator: c.NewOperator(), cluster: c}
+
 	for _, m := range []*mortal{first, second} {
 		ctx, kill := context.WithCancel(t.Context())
 		m.kill = kill
@@ -102,6 +103,7 @@ func (d drama) play(t *testing.T, dies int) (calls int) {
 		if m == second && errors.Is(err, membership.ErrNotFound) {
 			err = nil // the first run had removed it
 		}
+
 		killed := m == first && dies > 0
 		if (err != nil) != killed {
 			t.Fatalf("%s, killed at call %d: error %v\n%s\nchanges %q", d.name, dies, err, c, c.Changes())
@@ -113,6 +115,7 @@ func (d drama) play(t *testing.T, dies int) (calls int) {
 			t.Fatalf("%s, killed at call %d: the cluster accepts no write\n%s\nchanges %q", d.name, dies, c, c.Changes())
 		}
 	}
+
 	if end := members(observe(t, c)); end != d.end {
 		t.Fatalf("%s, killed at call %d: in the end there are %s\nwant %s\nchanges %q", d.name, dies, end, d.end, c.Changes())
 	}
@@ -151,6 +154,7 @@ func TestKilledAnywhere(t *testing.T) {
 		{"both of two move", "m1 leader\nm2", reach(t, "m1 8, m2 9"), voters("1@8", "2@9")},
 	}
 	dramas[1].cluster = "m1 leader id=deadbeef00000001\nm2\nm3"
+
 	points := 0
 	for _, d := range dramas {
 		calls := d.play(t, 0)
@@ -159,6 +163,7 @@ func TestKilledAnywhere(t *testing.T) {
 			points++
 		}
 	}
+
 	t.Logf("killed at %d points of %d commands", points, len(dramas))
 	if points < 1000/thinning() {
 		t.Errorf("only %d points", points)
@@ -175,6 +180,7 @@ func TestRandomChangesAreKilledAtRandomCalls(t *testing.T) {
 		if w.downWanted || w.waitsForever || strings.Contains(w.cluster, "corrupt") { // these prevent locks
 			continue
 		}
+
 		d := drama{w.target, w.cluster, reach(t, w.target), w.end()}
 		commands++
 		calls := d.play(t, 0)
@@ -183,6 +189,7 @@ func TestRandomChangesAreKilledAtRandomCalls(t *testing.T) {
 			points++
 		}
 	}
+
 	t.Logf("killed at %d points of %d commands", points, commands)
 	if points < 100/thinning() {
 		t.Errorf("only %d points", points)

@@ -74,9 +74,11 @@ func TestSomebodyElseActsInBetween(t *testing.T) {
 	}
 	approvals := 0
 	op.Approve = func([]membership.Planned) error { approvals++; return nil }
+
 	if _, err := op.Run(t.Context(), reach(t, "m1 1, m2 2, m4 4")); err != nil {
 		t.Fatal(err)
 	}
+
 	clusterIs(t, c, "m1 voter leader, m2 voter, m4 voter")
 	if approvals != 1 {
 		t.Errorf("asked %d times, although only approved members are removed", approvals)
@@ -99,6 +101,7 @@ func TestASecondRemovalIsApprovedAnew(t *testing.T) {
 		}
 		return errors.New("no")
 	}
+
 	c.AfterChange = func(number int, _ membership.Step) error {
 		if number != 2 { // m4 is a voter now
 			return nil
@@ -107,6 +110,7 @@ func TestASecondRemovalIsApprovedAnew(t *testing.T) {
 		step.Kind = "add"
 		return c.NewOperator().Change(t.Context(), c.Endpoints()[0], step)
 	}
+
 	_, err := op.Run(t.Context(), reach(t, "m1 1, m2 2, m3 3, m4 4, m5 5"))
 	if err == nil || err.Error() != "no" {
 		t.Errorf("error %v", err)
@@ -226,6 +230,7 @@ func TestOwnMemberStartsWithoutTheLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	op := newOperator(c, c)
 	op.StartsOwnMember = true
 	op.OnStep = func(ctx context.Context, event membership.Event) error {
@@ -235,6 +240,7 @@ func TestOwnMemberStartsWithoutTheLock(t *testing.T) {
 		c.Start("m4")
 		return lock.Release(ctx)
 	}
+
 	if _, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true)); err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,9 @@ func TestNewClusterDuringRun(t *testing.T) {
 		}
 		return nil
 	}
+
 	_, err := op.Run(t.Context(), membership.Replace("m1", "m1", nil))
+
 	want := "stopped waiting for m1 after 1m0s: its etcd has not been started in this cluster yet; " + hostOfM1 +
 		" belongs to another cluster, beef"
 	if err == nil || err.Error() != want {
@@ -118,6 +120,7 @@ func TestTwoClustersOfOneID(t *testing.T) {
 	c := membershiptest.New(t, "m1\nm2 leader\nm3")
 	c.Partition("m1")
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "m1 leader"), there: []string{hostOfM1}}
+
 	for _, force := range []string{"", "a test"} {
 		t.Run("force="+force, func(t *testing.T) {
 			op := newOperator(c, client)
@@ -135,10 +138,12 @@ func TestTwoClustersOfOneID(t *testing.T) {
 			expect.Equal(t, "changes of the other cluster", client.other.Changes(), nil)
 		})
 	}
+
 	o, err := membership.Observe(t.Context(), client, membership.ObserveOptions{Endpoints: c.Endpoints(), Now: c.Now, Sleep: c.Sleep})
 	if err != nil || membership.Findings(o)[0].Code != "two-clusters" {
 		t.Errorf("error %v, findings %v", err, membership.Findings(o))
 	}
+
 	client.there = nil // the other cluster was stopped
 	c.Stop("m1")
 	if _, err := newOperator(c, client).Run(t.Context(), membership.Remove("m1")); err != nil {

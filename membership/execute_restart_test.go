@@ -28,6 +28,7 @@ func restarts(c *membershiptest.Cluster) func(context.Context, membership.Event)
 func TestMembersMoveOneAtATime(t *testing.T) {
 	const target = "m1 11, m2 12, m3 13"
 	c := membershiptest.New(t, threeVoters)
+
 	for _, name := range []string{"m1", "m2"} {
 		op := newOperator(c, c)
 		_, err := op.Run(t.Context(), reach(t, target))
@@ -41,6 +42,7 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 		}
 		c.Start(name)
 	}
+
 	if _, err := newOperator(c, c).Run(t.Context(), reach(t, target)); err != nil {
 		t.Error(err)
 	}

@@ -94,10 +94,12 @@ func TestADeadMemberIsReplaced(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2\nm3 stopped")
 	c.StartsAfter = 3 * time.Second
 	op := newOperator(c, c)
+
 	o, err := op.Run(t.Context(), membership.Replace("m3", "m4", []string{url(4)}))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	op.reads(t, `
 		plan: remove m3, add m4, heal m4, promote m4
 		doing remove m3

@@ -235,9 +235,11 @@ func TestSlowMemberIsNotDead(t *testing.T) {
 		}
 		return nil
 	}
+
 	if _, err := op.Run(t.Context(), membership.Replace("m3", "m4", []string{url(4)})); err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{"add m4", "promote m4", "remove m3"}
 	if got := c.Changes(); !slices.Equal(got, want) {
 		t.Errorf("changes %q, want %q; the story is\n%s", got, want, strings.Join(op.story, "\n"))

@@ -264,10 +264,12 @@ func TestHostsWithoutAnAddress(t *testing.T) {
 		t.Errorf("%s was looked up", host)
 		return nil, nil
 	}
+
 	o, err := membership.Observe(t.Context(), c, options)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := "m2 tells clients to use https://b.example:2379, which does not resolve on this host"
 	if got := texts(membership.Findings(o), "client-url-unresolved"); !slices.Equal(got, []string{want}) {
 		t.Errorf("findings: %q", got)

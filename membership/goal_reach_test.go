@@ -27,6 +27,7 @@ func reach(t testing.TB, target string) membership.Goal {
 			}
 		}
 	}
+
 	parsed, err := membership.ParseTarget([]byte(yaml.String()))
 	if err != nil {
 		t.Fatal(err)

@@ -49,12 +49,14 @@ func (s situation) check(t *testing.T) {
 	t.Helper()
 	o := observe(t, membershiptest.New(t, s.cluster))
 	steps, err := s.goal.Steps(o)
+
 	if s.wantErr != "" {
 		if !errors.Is(err, fail.ErrUsage) || err.Error()+" | "+fail.Hint(err) != s.wantErr {
 			t.Errorf("error %v | %s\nwant  %s", err, fail.Hint(err), s.wantErr)
 		}
 		return
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,6 +190,7 @@ func TestAnUnknownID(t *testing.T) {
 	}
 	expect.Equal(t, "error", fmt.Sprint(err), "remove deadbeef00000009: no such member")
 	expect.Equal(t, "hint", fail.Hint(err), "it may have been removed already; the members are m1, m2, m3")
+
 	const absent = "no member has the id deadbeef00000009 (already removed?); the members are m1, m2, m3"
 	for _, s := range []struct {
 		goal membership.Goal
@@ -204,6 +207,7 @@ func TestAnUnknownID(t *testing.T) {
 		if got := membership.Notes(s.goal, observe(t, c)); !slices.Equal(got, s.want) {
 			t.Errorf("notes %q, want %q", got, s.want)
 		}
+
 		c.StartsAfter = time.Second
 		op := newOperator(c, c)
 		if _, err := op.Run(t.Context(), s.goal); err != nil {

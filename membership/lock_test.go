@@ -91,6 +91,7 @@ func TestRealLockOfAKilledHolder(t *testing.T) {
 	endpoints := c.Config().Endpoints
 	killed, kill := context.WithCancel(t.Context())
 	lock := acquire(t, func() (membership.Lock, error) { return client.Lock(killed, endpoints, "killed") })
+
 	kill()
 	began := time.Now()
 	var next membership.Lock
@@ -103,6 +104,7 @@ func TestRealLockOfAKilledHolder(t *testing.T) {
 		}
 		return err
 	})
+
 	if took := time.Since(began); took < membership.LockTTL/2 || took > membership.LockWait {
 		t.Errorf("that took %s", took)
 	}

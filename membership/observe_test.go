@@ -125,6 +125,7 @@ func TestListWithoutQuorum(t *testing.T) {
 	c.Partition("m4")
 	change(t, c, remove(c, "m3"))
 	c.Stop("m1")
+
 	for _, endpoints := range [][]string{c.Endpoints(), {c.Endpoints()[2], c.Endpoints()[1]}} {
 		o := lookFrom(t, c, endpoints...)
 		if got, want := seen(o), "m1 (connection refused), m2, m4, no quorum"; got != want {

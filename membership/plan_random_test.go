@@ -42,6 +42,7 @@ func newWish(d *rand.Rand) wish {
 		case i >= voters:
 			listed = false
 		}
+
 		if listed {
 			cluster = append(cluster, fmt.Sprintf("%s%s peer=%s client=https://192.0.2.%d:2379", line, words, url(host), host))
 			wanted = d.IntN(2) == 0
@@ -49,6 +50,7 @@ func newWish(d *rand.Rand) wish {
 		if !wanted {
 			continue
 		}
+
 		at := host
 		if listed && d.IntN(4) == 0 {
 			at = host + 20
@@ -61,6 +63,7 @@ func newWish(d *rand.Rand) wish {
 			w.waitsForever = true
 		}
 	}
+
 	if len(target) == 0 {
 		target = []string{"m1 1"}
 		w.downWanted = true // unknown
@@ -80,6 +83,7 @@ func TestRandomPlans(t *testing.T) {
 		w := newWish(rand.New(rand.NewPCG(seed, 0)))
 		goal := reach(t, w.target)
 		o := observe(t, membershiptest.New(t, w.cluster))
+
 		steps, err := goal.Steps(o)
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s\n%s", seed, err, w.cluster, w.target)
@@ -87,6 +91,7 @@ func TestRandomPlans(t *testing.T) {
 		if again, _ := goal.Steps(o); words(again) != words(steps) {
 			t.Fatalf("seed %d: once %s, once %s", seed, words(steps), words(again))
 		}
+
 		plan := membership.MakePlan(o, steps)
 		if problem := w.judge(plan); problem != "" {
 			t.Fatalf("seed %d: %s\n%s\ntarget %s\nplan %s", seed, problem, w.cluster, w.target, describe(plan))
@@ -94,6 +99,7 @@ func TestRandomPlans(t *testing.T) {
 		if got := resumes(t, goal, o, steps); got != w.end() {
 			t.Fatalf("seed %d: in the end there are %s, want %s\n%s\nplan %s", seed, got, w.end(), w.cluster, describe(plan))
 		}
+
 		seen[fmt.Sprintf("plans of %d steps", len(steps)/5*5)]++
 		for _, s := range steps {
 			seen[string(s.Kind)]++
@@ -102,6 +108,7 @@ func TestRandomPlans(t *testing.T) {
 			seen["refused, for a wanted voter is down or an alarm is on"]++
 		}
 	}
+
 	t.Logf("%d wishes: %v", wishes, seen)
 	for _, kind := range []quorum.Kind{quorum.AddLearner, quorum.Promote, quorum.Remove, quorum.Update, quorum.MoveLeader, quorum.Heal} {
 		if seen[string(kind)] < wishes/20 {

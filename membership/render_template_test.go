@@ -17,6 +17,7 @@ func TestTemplateCopiesWhatIsNotParticularToAHost(t *testing.T) {
 		CommandLine: typed, Flags: append([]string{"--corrupt-check-time=1h"}, typed[1:]...),
 		Variables: []string{"GOGC=50"}, Directives: []string{"User=etcd"},
 	}
+
 	n := template.NewMember(observe(t, c), c.ID("m1"), "m4", []string{url(4)})
 	for form, own := range map[string]string{membership.RenderSystemd: "\nUser=etcd\n", membership.RenderStaticPod: "env:"} {
 		text, err := n.Render(form)

@@ -138,6 +138,7 @@ func TestTheWALIsWhereTheOthersHaveIt(t *testing.T) {
 func TestRenderARunningMember(t *testing.T) {
 	flags := []string{"--name=m1", "--data-dir=/data/etcd", "--wal-dir=/fast/wal", "--cert-file=/etc/ssl/etcd/m1.crt", "--listen-metrics-urls=http://0.0.0.0:9979", "--quota-backend-bytes=8589934592", "--initial-cluster-state=new"}
 	o := observe(t, membershiptest.New(t, "m1 leader flag="+strings.Join(flags[1:], " flag=")))
+
 	text, err := membership.RunningMember(o, &o.Members[0]).Render(membership.RenderStaticPod)
 	if err != nil {
 		t.Fatal(err)
@@ -146,15 +147,18 @@ func TestRenderARunningMember(t *testing.T) {
 	if err := yaml.UnmarshalStrict([]byte(text), &p); err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
+
 	etcd := p.Spec.Containers[0]
 	flags[len(flags)-1] = "--initial-cluster-state=existing"
 	if !slices.Equal(etcd.Command[1:len(flags)+1], flags) || strings.Contains(text, "member.before") {
 		t.Errorf("the member is not as it was:\n%s", text)
 	}
+
 	get := etcd.LivenessProbe.HTTPGet
 	expect.Equal(t, "scheme of the liveness probe", get.Scheme, "HTTP")
 	expect.Equal(t, "host of the liveness probe", get.Host, "0.0.0.0")
 	expect.Equal(t, "port of the liveness probe", get.Port, 9979)
+
 	var paths []string
 	for _, v := range p.Spec.Volumes {
 		paths = append(paths, v.HostPath.Path)
@@ -294,6 +298,7 @@ func TestRenderSystemd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, want := range []string{
 		"#   [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi\n",
 		"\n[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=/usr/local/bin/etcd \\\n",
@@ -305,6 +310,7 @@ func TestRenderSystemd(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
+
 	n.DataDir = "/data\nExecStartPre=/bin/rm"
 	if _, err := n.Render(membership.RenderSystemd); !errors.Is(err, fail.ErrUsage) {
 		t.Errorf("error %v", err)

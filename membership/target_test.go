@@ -24,6 +24,7 @@ members:
   peerURLs: ["https://[2001:db8::2]:2380, http://m2.example:2380"] # as pasted from a flag
 - {name: m3, peerURLs: [https://10.0.0.3:2380], learner: true, zone: b}
 `))
+
 	want := membership.Target{Members: []membership.TargetMember{
 		{Name: "m1", PeerURLs: []string{"https://10.0.0.1:2380"}, Zone: "a"},
 		{Name: "m2", PeerURLs: []string{"https://[2001:db8::2]:2380", "http://m2.example:2380"}},

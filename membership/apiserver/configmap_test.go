@@ -50,6 +50,7 @@ func openKubernetes(t *testing.T, k *kubernetes, token string) *KubeClient {
 func TestUpdateKubeadmConfig(t *testing.T) {
 	k := startKubernetes(t, external)
 	client := openKubernetes(t, k, "admin")
+
 	if changed, err := client.UpdateKubeadmConfig(t.Context(), threeServers); err != nil || !changed {
 		t.Fatalf("changed %v, %v", changed, err)
 	}
@@ -64,6 +65,7 @@ func TestUpdateKubeadmConfig(t *testing.T) {
 	if n := k.object["metadata"].(map[string]any)["generation"]; n != json.Number("9007199254740993") {
 		t.Errorf("a number was rounded: %v", n)
 	}
+
 	k.asked = nil
 	back := slices.Clone(threeServers)
 	slices.Reverse(back)
@@ -95,12 +97,14 @@ func TestUpdateKubeadmConfigConflicts(t *testing.T) {
 		k.object["data"].(map[string]any)["ClusterConfiguration"] = strings.Replace(k.config(), "v1.36.3", "v1.37.0", 1)
 	}
 	k.meanwhile = []func(){upgrade, func() { k.version++ }}
+
 	if changed, err := client.UpdateKubeadmConfig(t.Context(), threeServers); err != nil || !changed {
 		t.Fatalf("changed %v, %v", changed, err)
 	}
 	if !strings.Contains(k.config(), "v1.37.0") || !strings.Contains(k.config(), "192.0.2.4") {
 		t.Errorf("it is now\n%s", k.config())
 	}
+
 	for range 9 {
 		k.meanwhile = append(k.meanwhile, func() { k.version++ })
 	}

@@ -39,6 +39,7 @@ func TestTheRecordOfAnEarlierReleaseIsTakenOver(t *testing.T) {
 	earlier, present, copied := afterUpgrade(t)
 	newer, err := present.save([]byte("new unit"), time.Unix(2e9, 0))
 	expect.NoError(t, err)
+
 	r, _, err := present.readRecord()
 	expect.NoError(t, err)
 	data, err := present.read(r.Copy)
@@ -47,10 +48,12 @@ func TestTheRecordOfAnEarlierReleaseIsTakenOver(t *testing.T) {
 	}
 	names, _ := present.list()
 	expect.Equal(t, "copies", names, []string{newer, copied})
+
 	expect.NoError(t, os.WriteFile(earlier.lockPath(), []byte("name"), 0o600))
 	if present.lockPath() != earlier.lockPath() {
 		t.Errorf("the releases lock %s and %s", earlier.lockPath(), present.lockPath())
 	}
+
 	expect.NoError(t, present.removeRecord())
 	if _, isLeft, err := earlier.readRecord(); isLeft || err != nil {
 		t.Errorf("the agent of that release would resume it again: %v", err)

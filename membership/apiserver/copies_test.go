@@ -17,6 +17,7 @@ func TestCopies(t *testing.T) {
 	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.FixedZone("", 3600))
 	c, other := copies{dir: dir, file: "/etc/kubernetes/manifests/kube-apiserver.yaml"}, copies{dir: dir, file: "/etc/kubernetes/manifests/kube-apiserver"}
 	long := copies{dir: dir, file: "/" + strings.Repeat("directory/", 40) + "kube-apiserver.yaml"}
+
 	keep := func(c copies, text string, at time.Time, want string) {
 		t.Helper()
 		name, err := c.save([]byte(text), at)
@@ -27,6 +28,7 @@ func TestCopies(t *testing.T) {
 			t.Errorf("it holds %q, %v", data, err)
 		}
 	}
+
 	keep(c, "1", at, "%2Fetc%2Fkubernetes%2Fmanifests%2Fkube-apiserver.yaml.20260301T110000.000000000Z")
 	keep(c, "1", at.Add(time.Hour), "T110000.000000000Z") // it exists already
 	keep(c, "2", at, "T110000.000000001Z")
@@ -34,6 +36,7 @@ func TestCopies(t *testing.T) {
 	keep(c, "1", at.Add(time.Hour), "T120000.000000000Z")
 	keep(other, "x", at, "kube-apiserver.20260301T110000.000000000Z")
 	keep(long, "y", at, "directory%2Fkube-apiserver.yaml.20260301T110000.000000000Z")
+
 	names, err := c.list()
 	expect.NoError(t, err)
 	if len(names) != 4 {
@@ -45,6 +48,7 @@ func TestCopies(t *testing.T) {
 	if want := "T110000.000000000Z"; !strings.HasSuffix(names[3], want) {
 		t.Errorf("got %q, want the suffix %q", names[3], want)
 	}
+
 	for _, c := range []copies{other, long} {
 		if names, err := c.list(); err != nil || len(names) != 1 {
 			t.Errorf("%s: %q, %v", c.file, names, err)
@@ -61,6 +65,7 @@ func TestUnreadableRecord(t *testing.T) {
 	if _, ok, err := c.readRecord(); ok || err != nil {
 		t.Errorf("none: %v, %v", ok, err)
 	}
+
 	want := record{File: c.file, Copy: "copy", Stage: stagePrepared, From: three, To: five, Processes: []identity{{4711, 99}}}
 	if err := c.writeRecord(want); err != nil {
 		t.Fatal(err)
@@ -70,6 +75,7 @@ func TestUnreadableRecord(t *testing.T) {
 	expect.Equal(t, "has a record", ok, true)
 	expect.Equal(t, "new servers", got.To, five)
 	expect.Equal(t, "processes", got.Processes, want.Processes)
+
 	for _, text := range []string{"{", `{"file": "/another"}`} {
 		if err := os.WriteFile(c.journalPath(), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

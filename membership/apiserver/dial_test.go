@@ -87,6 +87,7 @@ func TestTheFlagsOfAnApiserver(t *testing.T) {
 	if Secure(&etcdservers.File{Args: []string{"kube-apiserver"}}) {
 		t.Error("secure without anything")
 	}
+
 	host := announces{"10.0.0.7", "fd00::7"}
 	for want, flags := range map[string][]string{
 		"192.0.2.10":       {"--advertise-address=192.0.2.10", "--bind-address=192.0.2.11"},

@@ -41,6 +41,7 @@ clusters: [{name: c, cluster: {certificate-authority: ` + ca.File + `}}]}`
 	if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	var writes, turn atomic.Int64
 	restored, old, down := func() int64 { return 1e9 + writes.Add(1) }, func() int64 { return 500 }, func() int64 { return 0 }
 	both := func() int64 { return []func() int64{old, restored}[turn.Add(1)%2]() }
@@ -60,12 +61,14 @@ clusters: [{name: c, cluster: {certificate-authority: ` + ca.File + `}}]}`
 		if c.public != nil {
 			endpoint = serveRevisions(t, ca, "", c.public)
 		}
+
 		address, err := apiserver.CheckEndpoint(t.Context(), kubeconfig, serveRevisions(t, ca, endpoint, c.own))
 		what := fmt.Sprintf("%s (address %q, error %v)", name, address, err)
 		expect.Equal(t, what+": address is known", address != "", c.isKnown)
 		expect.Equal(t, what+": fails", err != nil, c.fails)
 		expect.Equal(t, what+": is another cluster", errors.Is(err, apiserver.ErrOtherCluster), c.isOther)
 	}
+
 	own := serveRevisions(t, ca, "127.0.0.1", restored)
 	if address, err := apiserver.CheckEndpoint(t.Context(), kubeconfig, own); address != own || err != nil {
 		t.Errorf("without a port: %q, %v", address, err)

@@ -76,6 +76,7 @@ func TestHealthIsServedWithTheApiserversCertificate(t *testing.T) {
 	if got, err := body(t, trusting(first), "https://"+address+"/healthz"); got != "ok\n" || err != nil {
 		t.Errorf("healthz: %q, %v", got, err)
 	}
+
 	second := n.serving() // rotates the certificate
 	if got, err := body(t, trusting(second), "https://"+address+"/metrics"); !strings.Contains(got, "etcdha_apiserver_in_step 0") || err != nil {
 		t.Errorf("metrics after the rotation: %q, %v", got, err)
@@ -86,6 +87,7 @@ func TestHealthIsServedWithTheApiserversCertificate(t *testing.T) {
 	if got, _ := body(t, http.DefaultClient, "http://"+address+"/healthz"); strings.Contains(got, "ok") {
 		t.Errorf("answered without TLS: %q", got)
 	}
+
 	if _, err := n.follower.Listen(address); err == nil {
 		t.Error("two followers listen at the same address")
 	}
@@ -100,11 +102,13 @@ func TestASocketIsForItsOwnerOnly(t *testing.T) {
 	}
 	killed.(*net.UnixListener).SetUnlinkOnClose(false)
 	killed.Close() // as after a killed agent, which leaves its socket
+
 	n.serve(listen.UnixScheme + socket)
 	info, err := os.Stat(socket)
 	if err != nil || info.Mode() != fs600 {
 		t.Fatalf("socket: %v, %v", info, err)
 	}
+
 	client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}}}

@@ -63,6 +63,7 @@ func TestAgentReportsItsEnd(t *testing.T) {
 	if len(n.reports) > 0 {
 		t.Errorf("reports: %+v", n.reports)
 	}
+
 	n.run(time.Minute)
 	want := n.lastReport()
 	n.follower.Retire(t.Context())
@@ -72,6 +73,7 @@ func TestAgentReportsItsEnd(t *testing.T) {
 	} else if !reflect.DeepEqual(r, want) {
 		t.Errorf("report (-want +got):\n%s", cmp.Diff(want, r))
 	}
+
 	n.start()
 	n.run(time.Minute)
 	if r := n.lastReport(); !r.Followed(n.clock) {

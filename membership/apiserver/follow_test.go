@@ -119,7 +119,9 @@ func TestMembersAreReadUnderTheLock(t *testing.T) {
 	n.at(6*time.Minute, func() { n.holder = "" })
 	n.at(5*time.Minute+30*time.Second, func() { n.wantAlive() })
 	n.at(20*time.Second, func() { n.holder = "cp2" })
+
 	n.run(10 * time.Minute)
+
 	n.wantServers(urls(1, 2, 3), 0)
 	expect.Equal(t, "attempts", n.attempts, 1)
 	expect.Equal(t, `log lines with "checking again"`, n.logged("checking again"), 1)

@@ -90,6 +90,7 @@ func (s *followedSite) Rewire(ctx context.Context, _ *etcdservers.File, servers 
 		return fmt.Errorf("lock: %w", err)
 	}
 	defer func() { _ = lock.Release(ctx) }()
+
 	seen, err := s.site.Cluster.Observe(ctx)
 	if err != nil {
 		return err
@@ -102,6 +103,7 @@ func (s *followedSite) Rewire(ctx context.Context, _ *etcdservers.File, servers 
 			return err
 		}
 	}
+
 	n.write(servers)
 	if err := s.site.Restart(ctx); err != nil {
 		return err

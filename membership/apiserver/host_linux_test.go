@@ -41,6 +41,7 @@ func TestRealProcess(t *testing.T) {
 	if line, err := said.ReadString('\n'); line != "started\n" {
 		t.Fatalf("its output is %q, %v", line, err)
 	}
+
 	find := func() (found []Process) {
 		all, err := NewHost().APIServers(t.Context())
 		if err != nil {
@@ -48,6 +49,7 @@ func TestRealProcess(t *testing.T) {
 		}
 		return slices.DeleteFunc(all, func(p Process) bool { return p.PID != cmd.Process.Pid })
 	}
+
 	first, second := find(), find()
 	if len(first) != 1 || len(second) != 1 {
 		t.Fatalf("found %+v, then %+v, want one process each time", first, second)
@@ -64,6 +66,7 @@ func TestRealProcess(t *testing.T) {
 	if !slices.Equal(serversOf(first[0]), three) {
 		t.Errorf("its list is %q", serversOf(first[0]))
 	}
+
 	if err := stdin.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -98,6 +101,7 @@ func TestProcesses(t *testing.T) {
 			}
 		}
 	}
+
 	add(10, "kube-apiserver", 100, "kube-apiserver", "--v=2")
 	add(20, "a) S 1 (b", 200, "/usr/bin/kube-apiserver")
 	add(30, "hyperkube", 300, "/hyperkube", "apiserver", "--v=2")
@@ -113,6 +117,7 @@ func TestProcesses(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(root, "self"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	all, err := procHost{root}.APIServers(t.Context())
 	want := []identity{{10, 100}, {20, 200}, {30, 300}, {71, 710}}
 	if err != nil || !slices.Equal(identities(all), want) {
@@ -121,6 +126,7 @@ func TestProcesses(t *testing.T) {
 	if len(all) > 0 && !slices.Equal(all[0].Args, []string{"kube-apiserver", "--v=2"}) {
 		t.Errorf("%q", all[0].Args)
 	}
+
 	add(90, "short", 0, "kube-apiserver")
 	if err := os.WriteFile(filepath.Join(root, "90", "stat"), []byte("90 (short) S 1"), 0o644); err != nil {
 		t.Fatal(err)

@@ -92,6 +92,7 @@ func renderPod(t *testing.T, a *Agent) pod {
 func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 	p := renderPod(t, podAgent(t))
 	s, c := p.Spec, p.Spec.Containers[0]
+
 	expect.Equal(t, "namespace", p.Metadata.Namespace, "kube-system")
 	expect.Equal(t, "hostNetwork", s.HostNetwork, true)
 	expect.Equal(t, "hostPID", s.HostPID, true)
@@ -100,6 +101,7 @@ func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 	if got, want := s.TerminationGracePeriodSeconds, int(DefaultTimeout.Seconds()); got < want {
 		t.Errorf("got a grace period of %d s, want at least %d s", got, want)
 	}
+
 	want := []string{
 		"etcdha", "apiserver", "follow", "--file=" + followedFile, "--copies=/var/lib/etcdha-apiserver", "--listen=127.0.0.1:8383",
 	}
@@ -108,16 +110,19 @@ func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 	} else if diff := cmp.Diff(want, c.Command); diff != "" {
 		t.Errorf("command (-want +got):\n%s", diff)
 	}
+
 	get := c.LivenessProbe.HTTPGet
 	expect.Equal(t, "scheme of the probe", get.Scheme, "HTTPS")
 	expect.Equal(t, "host of the probe", get.Host, "127.0.0.1")
 	expect.Equal(t, "port of the probe", get.Port, 8383)
 	expect.Equal(t, "path of the probe", get.Path, "/healthz")
+
 	security := c.SecurityContext
 	expect.Equal(t, "readOnlyRootFilesystem", security.ReadOnlyRootFilesystem, true)
 	expect.Equal(t, "allowPrivilegeEscalation", *security.AllowPrivilegeEscalation, false)
 	expect.Equal(t, "dropped capabilities", security.Capabilities.Drop, []string{"ALL"})
 	expect.Equal(t, "added capabilities", security.Capabilities.Add, nil)
+
 	var mounts []string
 	for i, m := range c.VolumeMounts {
 		volume := s.Volumes[i]
@@ -179,6 +184,7 @@ func TestOptionalMountsOfThePod(t *testing.T) {
 	a := podAgent(t)
 	a.FS.(fstest.MapFS)[followedFile[1:]].Sys = &syscall.Stat_t{Uid: 1000}
 	a.Kubeconfig, a.Listen, a.Args = "/etc/kubernetes/admin.conf", "0.0.0.0:9000", []string{"--settle=1m0s"}
+
 	p := renderPod(t, a)
 	c := p.Spec.Containers[0]
 	if add := c.SecurityContext.Capabilities.Add; !slices.Equal(add, []string{"CHOWN", "DAC_OVERRIDE", "FOWNER"}) {
@@ -193,6 +199,7 @@ func TestOptionalMountsOfThePod(t *testing.T) {
 	if get := c.LivenessProbe.HTTPGet; get.Host != "127.0.0.1" || get.Port != 9000 {
 		t.Errorf("probe: %+v", get)
 	}
+
 	a.Listen = ""
 	if probe := renderPod(t, a).Spec.Containers[0].LivenessProbe; probe != nil {
 		t.Errorf("probe: %+v", probe)

@@ -35,6 +35,7 @@ func verifyUnit(t *testing.T, a *Agent) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path := filepath.Join(t.TempDir(), "etcdha-follow.service")
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
@@ -43,6 +44,7 @@ func verifyUnit(t *testing.T, a *Agent) map[string]string {
 	if out, err := verify.CombinedOutput(); err != nil || strings.Contains(string(out), "etcdha-follow") {
 		t.Errorf("systemd-analyze verify: %v\n%s\n%s", err, out, data)
 	}
+
 	options, err := unit.DeserializeOptions(strings.NewReader(string(data)))
 	if err != nil {
 		t.Fatal(err)

@@ -95,6 +95,7 @@ func (k *kubernetes) put(w http.ResponseWriter, r *http.Request) {
 		k.meanwhile[0]()
 		k.meanwhile = k.meanwhile[1:]
 	}
+
 	data, _ := io.ReadAll(r.Body)
 	var object map[string]any
 	d := json.NewDecoder(strings.NewReader(string(data)))
@@ -107,6 +108,7 @@ func (k *kubernetes) put(w http.ResponseWriter, r *http.Request) {
 		no(w, http.StatusConflict, "the object has been modified")
 		return
 	}
+
 	k.version++
 	k.object = object
 	k.answer(w)
@@ -154,6 +156,7 @@ users:
   user:
     %s
 `, k.url, indent(cluster), indent(user))
+
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ func TestKubeconfig(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(k.ca.Dir, "token"), []byte("from-a-file\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, c := range map[string]struct{ cluster, user, who string }{
 		"data":     {"certificate-authority-data: " + inline(k.ca.File), "client-certificate-data: " + inline(cert) + "\nclient-key-data: " + inline(key), "kubernetes-super-admin"},
 		"files":    {"certificate-authority: " + k.ca.File, "client-certificate: " + cert + "\nclient-key: " + key, "kubernetes-super-admin"},
@@ -33,6 +34,7 @@ func TestKubeconfig(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
+
 		k.asked = nil
 		m, err := client.KubeadmConfig(t.Context())
 		if err != nil {
@@ -47,6 +49,7 @@ func TestKubeconfig(t *testing.T) {
 func TestKubeconfigThatIsRefused(t *testing.T) {
 	k := startKubernetes(t, external)
 	ca := "certificate-authority: ca.crt"
+
 	for name, c := range map[string]struct{ cluster, user, want, hint string }{
 		"no verification": {"insecure-skip-tls-verify: true", "token: s3cret", "insecure-skip-tls-verify", "set certificate-authority"},
 		"a program":       {ca, "exec: {command: aws, apiVersion: client.authentication.k8s.io/v1}", "credential plugin", "admin.conf"},
@@ -65,6 +68,7 @@ func TestKubeconfigThatIsRefused(t *testing.T) {
 			expect.Omits(t, err, "s3cret")
 		})
 	}
+
 	for name, replace := range map[string][2]string{
 		"its server does not use https": {"server: https://127", "server: http://127"},
 		"its server is not a valid URL": {"server: https://127", "server: https://u:p@127"},
@@ -80,6 +84,7 @@ func TestKubeconfigThatIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	if _, err := OpenKube(filepath.Join(t.TempDir(), "gone")); !errors.Is(err, fail.ErrUsage) || !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}

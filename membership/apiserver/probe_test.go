@@ -34,6 +34,7 @@ func serve(t *testing.T, cert, key string, answer func(w http.ResponseWriter, cl
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.String() != "/readyz?verbose" {
 			http.NotFound(w, r)
@@ -45,6 +46,7 @@ func serve(t *testing.T, cert, key string, answer func(w http.ResponseWriter, cl
 		}
 		answer(w, client)
 	}))
+
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert}
 	s.Config.ErrorLog = log.New(io.Discard, "", 0) // handshakes that fail on purpose
 	http2test.Start(s)
@@ -124,6 +126,7 @@ func TestCertificatesOfApiservers(t *testing.T) {
 	rotated, rotatedKey := ca.Issue(t, "rotated", forElsewhere)
 	here, hereKey := ca.Issue(t, "here")
 	foreign, foreignKey := strange.Issue(t, "foreign")
+
 	for _, c := range []struct {
 		name      string
 		cert, key string

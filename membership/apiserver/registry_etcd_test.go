@@ -175,10 +175,12 @@ func TestRegistryFindsOtherMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	other.closed = true
 	if err := r.Readmit(t.Context(), 7); !errors.Is(err, errClosed) {
 		t.Errorf("without a member: %v", err)
 	}
+
 	w[members.Members[0].ClientURLs[0]] = e // the URL that the member advertises
 	if err := r.Readmit(t.Context(), 7); err != nil {
 		t.Errorf("through another member: %v", err)
@@ -210,10 +212,12 @@ func TestRegistryInAnAlarm(t *testing.T) {
 	if err := r.Withdraw(t.Context(), Withdrawal{ID: 7, Name: "m1"}); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := pb.NewMaintenanceClient(e.client.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{
 		Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := r.Withdraw(t.Context(), Withdrawal{ID: 8, Name: "m2"}); !errors.Is(err, ErrAlarmed) {
 		t.Errorf("a mark: %v", err)
 	}

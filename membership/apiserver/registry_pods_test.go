@@ -59,6 +59,7 @@ func TestRegistryReadsPods(t *testing.T) {
 	r := NewRegistry(ways{e.endpoint: e}.conn, []string{e.endpoint}, "")
 	put(t, e, "/registry/"+leasesPrefix+"192.0.2.10", "")
 	put(t, e, "/registry/"+podsPrefix+"cp1", string(stored(t, "pod.pb")))
+
 	found, err := r.Endpoints(t.Context())
 	expect.NoError(t, err)
 	if len(found) != 1 || found[0].Report == nil {
@@ -67,6 +68,7 @@ func TestRegistryReadsPods(t *testing.T) {
 	expect.Equal(t, "host", found[0].Report.Host, "cp1")
 	expect.Equal(t, "topology", found[0].Report.Topology, Stacked)
 	expect.Equal(t, "number of members", len(found[0].Report.Members), 1)
+
 	put(t, e, "/registry/"+endpointsKey, string(stored(t, "endpoints.pb")))
 	if found, err = r.Endpoints(t.Context()); err != nil {
 		t.Errorf("on another port: %+v, %v", found, err)
@@ -96,12 +98,14 @@ func TestPodCountsBesideAReport(t *testing.T) {
 	r := NewRegistry(ways{e.endpoint: e}.conn, []string{e.endpoint}, "")
 	put(t, e, "/registry/"+leasesPrefix+"192.0.2.10", "")
 	put(t, e, "/registry/"+podsPrefix+"cp1", string(stored(t, "pod.pb")))
+
 	found, err := r.Endpoints(t.Context())
 	expect.NoError(t, err)
 	if len(found) != 1 || found[0].Report == nil {
 		t.Fatalf("got the endpoints %+v, want one, with a report", found)
 	}
 	here, own := found[0].Report.ClusterID, found[0].Report.Members[0]
+
 	for name, c := range map[string]struct {
 		cluster uint64
 		agent   bool
@@ -117,6 +121,7 @@ func TestPodCountsBesideAReport(t *testing.T) {
 		if err := r.Report(t.Context(), last); err != nil {
 			t.Fatal(err)
 		}
+
 		found, err := r.Endpoints(t.Context())
 		if err != nil || len(found) != 1 {
 			t.Fatalf("%s: got the endpoints %+v and the error %v, want one endpoint", name, found, err)

@@ -18,6 +18,7 @@ func TestReportsFindTheirApiserver(t *testing.T) {
 	elsewhere := func(r Report) Report { r.ClusterID = 0xc2; return r }
 	second := func(r Report) Report { r.File = "/b.yaml"; return r }
 	const long = 3 * reportRenewal
+
 	for name, c := range map[string]struct {
 		named   []Endpoint
 		reports []Report

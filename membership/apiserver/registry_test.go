@@ -24,6 +24,7 @@ func TestUnconfirmed(t *testing.T) {
 		}
 		return r
 	}
+
 	for name, c := range map[string]struct {
 		report  *Report
 		excused []string
@@ -52,6 +53,7 @@ func TestUnconfirmed(t *testing.T) {
 		}
 		expect.Equal(t, name, got, want)
 	}
+
 	// An apiserver that is not in default/kubernetes is restarting, or its host is down.
 	gone := Endpoint{Report: report(func(r *Report) { r.Revision = 99 })}
 	here := Endpoint{Address: "192.0.2.22", Report: report(func(r *Report) { r.Host = "cp-2" })}
@@ -104,6 +106,7 @@ func TestDecodeEndpoints(t *testing.T) {
 			t.Errorf("%s: endpoints (-want +got):\n%s", name, diff)
 		}
 	}
+
 	// Several subsets, and an address that is not ready, which still uses etcd.
 	const json = `{"kind":"Endpoints","subsets":[
 		{"addresses":[{"ip":"10.0.0.1"},{"ip":"10.0.0.2"}],"ports":[{"name":"https","port":6443}]},
@@ -158,6 +161,7 @@ func TestApiserversWithLease(t *testing.T) {
 	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
 		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}
+
 	// Two apiservers share an address, so the holder of the lease is ambiguous.
 	shared := `{"kind":"Endpoints","subsets":[{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6443}]},{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6444}]}]}`
 	got, err = registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}},

@@ -18,6 +18,7 @@ func TestReleasedFollower(t *testing.T) {
 		f.Handler().ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		offered = append(offered, fmt.Sprintf("GET %s %d", path, w.Code)) // before the first observation, it is neither alive nor ready
 	}
+
 	families, err := f.metrics.registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -29,5 +30,6 @@ func TestReleasedFollower(t *testing.T) {
 		}
 		offered = append(offered, line)
 	}
+
 	released.Check(t, "testdata/released-follower.txt", offered)
 }

@@ -38,9 +38,11 @@ func TestReplaceKeepsAttributes(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
+
 	if err := ReplaceFile(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
+
 	info, err := os.Stat(path)
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +66,7 @@ func TestReplaceAddsNoAccessList(t *testing.T) {
 	if err := os.WriteFile(path, []byte("old"), 0o640); err != nil {
 		t.Fatal(err)
 	}
+
 	var list []byte // see posix_acl_xattr.h: a version, and entries of a tag, permissions and an id
 	list = binary.LittleEndian.AppendUint32(list, 2)
 	for _, entry := range []struct {
@@ -79,9 +82,11 @@ func TestReplaceAddsNoAccessList(t *testing.T) {
 	} else if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := ReplaceFile(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
+
 	if names, err := listXattrs(path); err != nil || slices.Contains(names, aclXattr) {
 		t.Errorf("its attributes are %q, %v", names, err)
 	}

@@ -122,6 +122,7 @@ func (n *node) endsWell(point int) {
 	if err := n.site().Resume(n.t.Context(), n.file()); err != nil {
 		n.t.Errorf("point %d: Resume: %v", point, err)
 	}
+
 	f := n.file()
 	allowed := [][]string{three}
 	if n.Broken == nil {
@@ -132,12 +133,14 @@ func (n *node) endsWell(point int) {
 	}
 	n.wantNothingLeft()
 	n.wantFile(f.Servers)
+
 	restarts := n.Restarts
 	n.pass(2 * time.Minute)
 	n.wantServing(f.Servers)
 	if n.Restarts != restarts {
 		n.t.Errorf("point %d: the apiserver was restarted after the call", point)
 	}
+
 	n.Broken = nil
 	if err := n.site().Rewire(n.t.Context(), n.file(), five); err != nil {
 		n.t.Errorf("point %d: then: %v", point, err)

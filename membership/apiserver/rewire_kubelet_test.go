@@ -69,6 +69,7 @@ func (n *node) manifest() string {
 	if err != nil {
 		n.t.Fatal(err)
 	}
+
 	var lists []string
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") {
@@ -88,6 +89,7 @@ func (n *node) manifest() string {
 		}
 		lists = append(lists, list)
 	}
+
 	if len(lists) != 1 {
 		n.t.Fatalf("kubelet sees %d manifests", len(lists))
 	}

@@ -182,6 +182,7 @@ func TestTwoOnOneHost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	s := n.site()
 	s.Sleep = func(context.Context, time.Duration) error { cancel(); return ctx.Err() }
@@ -189,11 +190,13 @@ func TestTwoOnOneHost(t *testing.T) {
 		t.Errorf("the second: %v", err)
 	}
 	wantStages(t, n.waits, "another etcdha process is changing this file")
+
 	unlock()
 	first, err := os.ReadFile(c.copies.lockPath())
 	if err != nil || len(first) == 0 {
 		t.Errorf("%q, %v", first, err)
 	}
+
 	if err := n.site().Rewire(t.Context(), n.file(), five); err != nil {
 		t.Error(err)
 	}
@@ -223,6 +226,7 @@ func TestOwnersOfClones(t *testing.T) {
 		}
 		return name
 	}
+
 	original, clone := owner("cp-1"), owner("cp-2")
 	if original == clone {
 		t.Errorf("got the owner %q for the original and its clone, want two owners", original)

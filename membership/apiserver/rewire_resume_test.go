@@ -164,9 +164,11 @@ func TestQueuedRestart(t *testing.T) {
 		}
 		return ctx.Err()
 	}
+
 	if err := s.Rewire(ctx, n.file(), five); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "the old file was restored") {
 		t.Error(err)
 	}
+
 	n.wantFile(three)
 	n.pass(time.Minute)
 	n.wantServing(three)

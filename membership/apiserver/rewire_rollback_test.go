@@ -132,11 +132,13 @@ func TestOldProcessWithNewList(t *testing.T) {
 	n.start(n.Seen)
 	n.pass(time.Minute)
 	old := n.Running[0].PID
+
 	s := n.site()
 	s.Restart = func(context.Context) error { // returns before the restart is done
 		n.Running[0].Ends = n.Clock.Add(15 * time.Second)
 		return nil
 	}
+
 	if err := s.Rewire(t.Context(), n.file(), five); err != nil {
 		t.Fatal(err)
 	}
@@ -160,12 +162,14 @@ func TestRestartByCommand(t *testing.T) {
 		n.start(n.Seen)
 		return nil
 	}
+
 	err := s.Rewire(t.Context(), n.file(), five)
 	if !errors.Is(err, restarted) || !strings.Contains(err.Error(), "restart kube-apiserver: exit status 1; the old file was restored") {
 		t.Error(err)
 	}
 	n.wantFile(three)
 	n.wantServing(three)
+
 	restarted = nil
 	n.Broken = five[4:]
 	if err := s.Rewire(t.Context(), n.file(), five); err == nil || !strings.Contains(err.Error(), "the old file was restored") {
@@ -173,6 +177,7 @@ func TestRestartByCommand(t *testing.T) {
 	}
 	n.wantFile(three)
 	n.wantServing(three)
+
 	n.Broken = nil
 	if err := s.Rewire(t.Context(), n.file(), five); err != nil {
 		t.Error(err)

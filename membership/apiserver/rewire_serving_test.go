@@ -38,6 +38,7 @@ func TestServing(t *testing.T) {
 	old := Process{PID: 2, Start: 7, Args: args("10.0.0.11", urls(1, 2, 3))}
 	other := Process{PID: 3, Start: 7, Args: args("10.0.0.12", urls(3))}
 	next := Process{PID: 4, Start: 7, Args: f.Args}
+
 	for _, c := range []struct {
 		name      string
 		processes [][]Process

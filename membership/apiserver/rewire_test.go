@@ -84,6 +84,7 @@ func TestChangedWithoutRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := n.site()
+
 	for _, err := range []error{s.Rewire(t.Context(), f, five), s.Try(t.Context(), f, five)} {
 		expect.ErrorIs(t, err, ErrOldList)
 		expect.Equal(t, "error", fmt.Sprint(err),
@@ -92,6 +93,7 @@ func TestChangedWithoutRestart(t *testing.T) {
 			t.Errorf("got the hint %q, want the suffix %q", fail.Hint(err), want)
 		}
 	}
+
 	n.rewrite(five)
 	n.pass(2 * time.Minute)
 	if err := errors.Join(s.Rewire(t.Context(), f, five), s.Try(t.Context(), f, five)); err != nil {
@@ -174,6 +176,7 @@ func TestWriteOnly(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	n := newNode(t, three)
 	s := n.site()
 	s.Cluster, s.Host, s.Dialer = nil, nil, nil
@@ -181,6 +184,7 @@ func TestWriteOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.Rewire(t.Context(), f, three[:2]); err != nil {
 		t.Fatal(err)
 	}
@@ -188,6 +192,7 @@ func TestWriteOnly(t *testing.T) {
 	if want := text + "    - https://10.0.0.2:2379\n"; string(now) != want || err != nil {
 		t.Errorf("%v\n%s", err, now)
 	}
+
 	if err := s.Rewire(t.Context(), f, three); !errors.Is(err, ErrChanged) {
 		t.Errorf("a second change after one read: %v", err)
 	}

@@ -17,6 +17,7 @@ func TestChooseByAnswers(t *testing.T) {
 		return map[string]uint64{names[(i+1)%3]: uint64((i+1)%3 + 1), names[(i+2)%3]: uint64((i+2)%3 + 1)}
 	}
 	far := members(3, on(1, withURLs("https://192.168.7.1:2379")))
+
 	for _, c := range []struct {
 		name    string
 		current []string

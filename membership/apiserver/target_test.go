@@ -179,6 +179,7 @@ func randomWish(r *rand.Rand) Wish {
 			}
 		}
 	}
+
 	for _, i := range r.Perm(8)[:1+r.IntN(5)] {
 		w.Current = append(w.Current, fmt.Sprintf("https://10.0.0.%d:2379", i+1))
 	}
@@ -199,10 +200,12 @@ func wrong(w Wish, c Choice) string {
 		}
 		return ""
 	}
+
 	kept := slices.DeleteFunc(slices.Clone(w.Current), func(s string) bool { return !slices.Contains(c.Servers, s) })
 	if !slices.Equal(kept, c.Servers[:len(kept)]) && !slices.Equal(w.Current, []string{here}) {
 		return "the present order is not kept"
 	}
+
 	for _, m := range w.Members {
 		listed := slices.ContainsFunc(c.Servers, func(s string) bool { return slices.Contains(m.ClientURLs, s) })
 		left := slices.ContainsFunc(c.LeftOut, func(l LeftOut) bool { return l.What == m.Label() })

@@ -14,6 +14,7 @@ func TestApiserversThatUseTooFewMembers(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2\nm3")
 	o, err := membership.Observe(t.Context(), c, membership.ObserveOptions{Endpoints: c.Endpoints(), Now: c.Now, Sleep: c.Sleep})
 	expect.NoError(t, err)
+
 	using := func(address string, names ...string) apiserver.Endpoint {
 		report := &apiserver.Report{Host: address, ClusterID: o.ClusterID}
 		for _, name := range names {
@@ -21,6 +22,7 @@ func TestApiserversThatUseTooFewMembers(t *testing.T) {
 		}
 		return apiserver.Endpoint{Address: address, Report: report}
 	}
+
 	for name, c := range map[string]struct {
 		apiservers []apiserver.Endpoint
 		findings   int

@@ -21,6 +21,7 @@ func TestOutdatedListsAreNamed(t *testing.T) {
 	for _, report := range []apiserver.Report{on("behind", false, 1), on("current", false, 1, 2), on("agent", true, 1), stacked, replaced} {
 		r.apiservers = append(r.apiservers, apiserver.Endpoint{Address: report.Host, Report: &report})
 	}
+
 	lines := []string{
 		"The kube-apiserver of unknown has not reported its server list, which may be outdated:",
 		"  etcdha apiserver rewire --from-members  # on unknown",

@@ -19,16 +19,19 @@ func TestCertificatesOfANewMemberAreChecked(t *testing.T) {
 	peer.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Pair(t, "m1")}, ClientCAs: ca.Pool, ClientAuth: tls.RequireAndVerifyClientCert}
 	peer.StartTLS()
 	defer peer.Close()
+
 	forHost := func(c *x509.Certificate) { c.IPAddresses = []net.IP{net.IPv4(192, 0, 2, 2)} }
 	cert, key := ca.Issue(t, "m2", forHost)
 	foreignCert, foreignKey := other.Issue(t, "m2", forHost)
 	copiedCert, copiedKey := ca.Issue(t, "m3")
+
 	check := func(cert, key, ca string) error {
 		return CheckNewMember(t.Context(), &etcdflags.Setup{Flags: []string{
 			"--initial-advertise-peer-urls=https://192.0.2.2:2380",
 			"--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + ca,
 		}}, peer.URL)
 	}
+
 	expect.NoError(t, check(cert, key, ca.File))
 	expect.Contains(t, check(cert+".gone", key, ca.File), "no such file")
 	expect.Contains(t, check(cert, key, ca.File+".gone"), "is missing")

@@ -18,6 +18,7 @@ func TestPodsThatMountARenewedFile(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	for source, want := range map[string]bool{
 		"pki/renewed": true, "ssl/renewed": true, "ssl": true, "pki": true, "": true, "soft": true, "hard": true,
 		"ssl/ca": false, "ss": false, "missing": false,
@@ -27,6 +28,7 @@ func TestPodsThatMountARenewedFile(t *testing.T) {
 			t.Errorf("a mount of %q: got %t", source, got)
 		}
 	}
+
 	if !slices.Contains(renewedFiles(), "/etc/kubernetes/super-admin.conf") {
 		t.Error("kube-vip mounts super-admin.conf on the first node")
 	}

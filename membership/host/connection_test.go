@@ -25,12 +25,14 @@ func TestEtcdOfHost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	const own = "https://127.0.0.1:2379"
 	kubeadm := pki + "/etcd/healthcheck-client.crt"
 	uses := func(servers ...string) *etcdservers.File {
 		return &etcdservers.File{Path: "/etc/kubernetes/manifests/kube-apiserver.yaml", Servers: servers, Args: []string{"kube-apiserver", "--etcd-certfile=/etc/etcd/client.crt"}}
 	}
 	stacked := []string{"etcd", "--listen-client-urls=" + own + ",https://192.0.2.1:2379", "--cert-file=/etc/etcd/server.crt"}
+
 	for _, c := range []struct {
 		name      string
 		apiserver *etcdservers.File

@@ -84,6 +84,7 @@ func TestEtcdInTheConfigurationOfANode(t *testing.T) {
 		expect.Equal(t, "configuration of the cluster", cluster, want)
 		expect.Omits(t, own, "taints")
 	}
+
 	c := host.KubeadmCluster{Configuration: clusterHead}
 	if got, err := c.For(host.KubeadmNode{Name: "cp4", Address: newAddress, PeerURLs: []string{"http://192.0.2.4:2380"}}); err == nil {
 		t.Errorf("a peer URL without TLS is accepted:\n%s", got)
@@ -95,6 +96,7 @@ func TestReadKubeadmCluster(t *testing.T) {
 		return `{"metadata":{"annotations":{"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint":"` + endpoint + `"}}}`
 	}
 	const labelled = `{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":""}}`
+
 	d := dbtest.New(t)
 	d.Put("/registry/configmaps/kube-system/kubeadm-config", `{"data":{"ClusterConfiguration":"cluster"}}`)
 	d.Put("/registry/configmaps/kube-system/kubelet-config", `{"data":{"kubelet":"kubelet"}}`)
@@ -104,11 +106,13 @@ func TestReadKubeadmCluster(t *testing.T) {
 	d.Put("/registry/minions/cp1", labelled+`,"spec":{"taints":[{"key":"node-role.kubernetes.io/control-plane"}]}}`)
 	withTaint := d.Put("/registry/minions/cp2", labelled+`,"status":{"nodeInfo":{"containerRuntimeVersion":"cri-o://1.33.0"}}}`)
 	d.Delete("/registry/minions/cp1")
+
 	data := d.Snapshot()
 	db, err := dbfile.Open(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for revision, untainted := range map[int64]bool{withTaint: false, math.MaxInt64: true} {
 		got, err := host.ReadKubeadmCluster(t.Context(), db, revision, "/registry", func(_, value []byte) ([]byte, error) { return value, nil })
 		want := &host.KubeadmCluster{
@@ -128,11 +132,13 @@ func TestEncryptionSettingsOfAManifestAreRestored(t *testing.T) {
 			{"name": "enc", "mountPath": "/enc"}, {"name": "kms", "mountPath": "/kms"}, {"name": "log", "mountPath": "/log"}]}],
 		"volumes": [{"name": "enc", "hostPath": {"path": "`+dir+`"}},
 			{"name": "kms", "hostPath": {"path": "/run/kms"}}, {"name": "log", "hostPath": {"path": "/log"}}]}}`)
+
 	data := d.Snapshot()
 	db, err := dbfile.Open(bytes.NewReader(data), int64(len(data)))
 	expect.NoError(t, err)
 	c, err := host.ReadKubeadmCluster(t.Context(), db, math.MaxInt64, "/registry", func(_, value []byte) ([]byte, error) { return value, nil })
 	expect.NoError(t, err)
+
 	check := func(configuration string, volumes int) string {
 		t.Helper()
 		c.Configuration = configuration
@@ -142,12 +148,14 @@ func TestEncryptionSettingsOfAManifestAreRestored(t *testing.T) {
 		}
 		return got
 	}
+
 	check(clusterHead, 0) // the host lacks the file
 	expect.NoError(t, os.WriteFile(dir+"/e.yaml", []byte("endpoint: unix:///kms/socket"), 0o600))
 	expect.Contains(t, check(clusterHead, 2), "value: /enc/e.yaml\n  extraVolumes:\n  - hostPath: "+dir+"\n    mountPath: /enc\n")
 	expect.Contains(t, check("apiVersion: kubeadm.k8s.io/v1beta3\n", 2), "encryption-provider-config: /enc/e.yaml")
 	check(clusterHead+"apiServer: {extraVolumes: [{name: own, mountPath: /enc/}]}", 2)
 	check(clusterHead+"apiServer: {extraArgs: [{name: encryption-provider-config, value: /e.yaml}]}", 0)
+
 	expect.NoError(t, os.WriteFile(dir+"/kube-apiserver+json.yaml", []byte("value: --encryption-provider-config=/enc/e.yaml"), 0o600))
 	check(clusterHead, 0)
 }

@@ -24,11 +24,13 @@ func (o *Operator) Change(ctx context.Context, endpoint string, step membership.
 	c.changes++
 	number := c.changes
 	unlock()
+
 	if c.BeforeChange != nil {
 		if err := c.BeforeChange(number, step); err != nil {
 			return err
 		}
 	}
+
 	n, unlock, err := o.enter(ctx, endpoint) // BeforeChange may have changed the cluster
 	if err != nil {
 		return err
@@ -45,6 +47,7 @@ func (c *Cluster) change(n *node, endpoint string, step membership.Step) error {
 	if n.learner {
 		return errLearner(endpoint)
 	}
+
 	target := c.member(step.ID)
 	if target == nil && step.Kind != quorum.AddLearner {
 		return fmt.Errorf("%s: %w", endpoint, membership.ErrNotFound)
@@ -52,12 +55,14 @@ func (c *Cluster) change(n *node, endpoint string, step membership.Step) error {
 	if err := c.mayChange(n, target, step); err != nil {
 		return fmt.Errorf("%s: %w", endpoint, err)
 	}
+
 	if !c.reachesLeader(n) {
 		return noAnswer(endpoint)
 	}
 	if step.Kind == quorum.MoveLeader && (!target.acks() || !c.reachesLeader(target)) {
 		return noAnswer(endpoint)
 	}
+
 	c.apply(target, step)
 	c.log = append(c.log, step.String())
 	c.settle()
@@ -118,6 +123,7 @@ func (c *Cluster) mayPromote(target *node) error {
 	if c.leader != nil && float64(target.applied) < 0.9*float64(c.committed) {
 		return membership.ErrNotReady
 	}
+
 	voters, started := 1, 1
 	for _, m := range c.nodes {
 		if m.listed && !m.learner {
@@ -137,6 +143,7 @@ func (c *Cluster) mayRemove(n, target *node) error {
 	if target.learner {
 		return nil
 	}
+
 	voters, started := 0, 0
 	for _, m := range c.nodes {
 		if m.listed && !m.learner {
@@ -146,6 +153,7 @@ func (c *Cluster) mayRemove(n, target *node) error {
 			}
 		}
 	}
+
 	switch {
 	case started < quorum.Majority(voters-1):
 		return membership.ErrNotStarted

@@ -50,6 +50,7 @@ func (o *Operator) enter(ctx context.Context, endpoint string) (*node, func(), e
 	if err := ctx.Err(); err != nil {
 		return nil, nil, err
 	}
+
 	c.mu.Lock()
 	n := c.at(endpoint)
 	switch {
@@ -103,11 +104,13 @@ func (o *Operator) Status(ctx context.Context, endpoint string) (membership.Stat
 		return membership.Status{}, err
 	}
 	defer unlock()
+
 	if !n.removedAt.IsZero() { // "failed to find local ID in cluster members"
 		n.runs = false
 		c.log = append(c.log, "panic of "+n.name)
 		return membership.Status{}, fmt.Errorf("%s: connection reset by peer", endpoint)
 	}
+
 	s := membership.Status{
 		ClusterID:   c.id,
 		MemberID:    n.id,
@@ -194,12 +197,14 @@ func (o *Operator) Hash(ctx context.Context, endpoint string, revision int64) (m
 	if n.learner && n.listed {
 		return membership.Hash{}, errLearner(endpoint)
 	}
+
 	if revision == 0 {
 		revision = n.revision
 	}
 	if revision > n.revision {
 		return membership.Hash{}, fmt.Errorf("%s: etcdserver: mvcc: required revision is a future revision", endpoint)
 	}
+
 	sum := crc32.ChecksumIEEE(fmt.Append(nil, revision))
 	if n.corrupt {
 		sum ^= uint32(n.id)

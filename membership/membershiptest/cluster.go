@@ -23,12 +23,12 @@ import (
 type Cluster struct {
 	Operator // for tests with a single operator
 
-	// BeforeChange is called with each change, counted from 1; an error is
-	// returned to the caller, and the change has no effect. AfterChange is
-	// called when it has taken effect; its error is returned all the same.
+	// BeforeChange and AfterChange are called around each change. The first change has the number 1.
+	// If BeforeChange fails, the change has no effect. If AfterChange fails, the change has taken effect.
+	// In both cases, the caller gets the error.
 	BeforeChange, AfterChange func(n int, step membership.Step) error
-	// StartsAfter is the time after which the etcd of an added member is started;
-	// 0: never by itself.
+	// StartsAfter is the time after which the etcd of an added member starts.
+	// If it is zero, the test has to call [Cluster.Start].
 	StartsAfter time.Duration
 	// CatchUp is how long a new member takes to catch up.
 	CatchUp time.Duration
@@ -57,7 +57,7 @@ type event struct {
 // node is an etcd process, whether it is a member of the cluster or not.
 type node struct {
 	id         quorum.ID
-	name       string // that it has, or will have
+	name       string // hidden from the member list until the node has started
 	peerURLs   []string
 	clientURLs []string
 	zone       string
@@ -73,10 +73,10 @@ type node struct {
 	lagging  bool // applies no more entries
 	behind   uint64
 	side     int       // of a partition; nodes on the same side reach each other
-	since    time.Time // running and reachable since
+	since    time.Time // when it last became reachable
 	pausedAt time.Time
 	addedAt  time.Time
-	ready    time.Time // caught up by then
+	ready    time.Time // when it will have caught up
 
 	term, applied uint64
 	revision      int64
@@ -91,7 +91,7 @@ type node struct {
 	moved            bool  // nobody answers at its peer URLs
 	closed           bool  // operators cannot connect to its port for peers
 	flags            []string
-	configured       bool // by its environment
+	configured       bool // its settings come from its environment, so its status shows no flags
 }
 
 // removalExitDelay is how long etcd continues after it has learned of its removal.
@@ -106,6 +106,7 @@ func (n *node) acks() bool { return n.works() && !n.lagging }
 // settle updates everything that changes by itself, such as the leader.
 func (c *Cluster) settle() {
 	c.elect()
+
 	for _, n := range c.nodes {
 		if c.leader == nil || n.side != c.leader.side || !n.works() {
 			continue
@@ -124,6 +125,7 @@ func (c *Cluster) settle() {
 		}
 		n.applied, n.revision = c.committed, c.revision
 	}
+
 	list := c.list()
 	for _, n := range c.nodes {
 		getsList := n.listed || c.now.After(n.removedAt) && !n.removedAt.IsZero()
@@ -131,6 +133,7 @@ func (c *Cluster) settle() {
 			n.view = list
 		}
 	}
+
 	c.renew()
 }
 

@@ -122,6 +122,7 @@ func TestClusterLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	members(t, c, "m1 voter leader, m2 voter, m3 voter, m4 learner never-started")
+
 	c.StartsAfter = time.Minute
 	if err := c.Sleep(t.Context(), c.StartsAfter+c.CatchUp); err != nil {
 		t.Fatal(err)
@@ -133,10 +134,12 @@ func TestClusterLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	members(t, c, "m2 voter leader, m3 voter, m4 voter")
+
 	c.Stop("m2")
 	members(t, c, "m2 voter stopped, m3 voter leader, m4 voter")
 	c.Partition("m3")
 	members(t, c, "m2 voter stopped, m3 voter cut, m4 voter")
+
 	c.Heal()
 	c.Start("m2")
 	if !c.Write(1) {

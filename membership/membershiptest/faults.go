@@ -63,7 +63,7 @@ func (c *Cluster) Lag(name string, entries uint64) {
 	})
 }
 
-// Slow lets a member answer after that time.
+// Slow sets the latency that a member reports.
 func (c *Cluster) Slow(name string, latency time.Duration) {
 	c.with(name, func(n *node) { n.latency = latency })
 }

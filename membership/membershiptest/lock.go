@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// lock is the lock of the cluster, which somebody has.
+// lock is the cluster lock while an operator holds it.
 type lock struct {
 	operator *Operator
 	who      string
@@ -39,7 +39,7 @@ func (o *Operator) Lock(ctx context.Context, endpoints []string, who string) (me
 	return nil, err
 }
 
-// lock is the lock of the cluster and its holder.
+// lock takes the cluster lock for an operator, through the node n.
 func (c *Cluster) lock(o *Operator, n *node, endpoint, who string) (*lock, error) {
 	c.renew()
 	switch {

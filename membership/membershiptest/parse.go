@@ -26,21 +26,36 @@ func New(t testing.TB, description string) *Cluster {
 	return c
 }
 
-// Parse makes a cluster of a description: a line a member, with its name, what
-// it is, and what else differs from an ordinary member.
+// Parse builds a cluster from a description. Each line has the name of a member, followed by
+// words and values that say how it differs from a healthy voter. A # begins a comment.
 //
 //	m1 leader zone=a version=3.6.16
 //	m2 stopped
 //	m4 learner never-started
 //
-// Words: voter, learner, leader, stopped, paused, cut (from the others),
-// unreachable (for clients), lagging, never-started, ghost (removed, and still
-// running), moved (its
-// peer URLs lead nowhere), closed (operators do not reach its port for peers), corrupt, differs (corrupt, and no alarm says so), blamed (sound, and has the
-// alarm), nospace, configured (by its environment, which others do not see).
-// Values: zone, version, id (hexadecimal), peer, client (URLs), db, inuse,
-// quota (sizes), latency, clock (durations), behind (entries), flag (of its etcd, may be repeated). A line "cluster"
-// has the values id, term, index and revision. A # begins a comment.
+// The words are voter, learner, leader, stopped, paused, lagging, never-started, and:
+//
+//	cut          it is partitioned from the other members
+//	unreachable  clients cannot connect to it
+//	ghost        it was removed, but still runs
+//	moved        nothing answers at its peer URLs
+//	closed       operators cannot connect to its peer port
+//	corrupt      its data is corrupt, and it has the CORRUPT alarm
+//	differs      its data is corrupt, but it has no alarm
+//	blamed       its data is intact, but it has the CORRUPT alarm
+//	nospace      it has the NOSPACE alarm
+//	configured   its settings come from its environment, so its status shows no flags
+//
+// The values, written as key=value, are zone, version, and:
+//
+//	id                its member id, in hexadecimal
+//	peer, client      its URLs, separated by commas
+//	db, inuse, quota  sizes
+//	latency, clock    durations; clock is how far its clock is ahead
+//	behind            the number of entries by which it lags
+//	flag              a flag of its etcd; may be repeated
+//
+// A line that begins with "cluster" sets the values id, term, index and revision of the cluster.
 func Parse(description string) (*Cluster, error) {
 	c := &Cluster{
 		now:       time.Date(2026, 11, 21, 3, 0, 0, 0, time.UTC),
@@ -51,6 +66,7 @@ func Parse(description string) (*Cluster, error) {
 		CatchUp:   2 * time.Second,
 	}
 	c.cluster = c
+
 	for i, line := range strings.Split(description, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		fields := strings.Fields(line)
@@ -68,6 +84,7 @@ func Parse(description string) (*Cluster, error) {
 	if len(c.nodes) == 0 {
 		return nil, fmt.Errorf("no members")
 	}
+
 	list := c.list()
 	for _, n := range c.nodes {
 		if n.published {
@@ -77,6 +94,7 @@ func Parse(description string) (*Cluster, error) {
 			n.view = append(slices.Clone(list), membership.Listed{ID: n.id, Name: n.name, PeerURLs: n.peerURLs, ClientURLs: n.clientURLs})
 		}
 	}
+
 	c.term-- // the first election
 	if c.leader != nil {
 		if !c.canLead(c.leader) {
@@ -123,6 +141,7 @@ func (c *Cluster) parseMember(fields []string) error {
 	n.since = c.now.Add(-time.Hour)
 	n.term, n.applied, n.revision = c.term, c.committed, c.revision
 	n.db, n.inUse, n.quota = 24<<20, 18<<20, 2<<30
+
 	for _, f := range fields[1:] {
 		var err error
 		if key, value, ok := strings.Cut(f, "="); ok {
@@ -134,6 +153,7 @@ func (c *Cluster) parseMember(fields []string) error {
 			return fmt.Errorf("%s: %w", f, err)
 		}
 	}
+
 	n.applied -= min(n.behind, n.applied)
 	if n.behind > 0 {
 		n.lagging = true

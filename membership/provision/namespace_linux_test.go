@@ -47,11 +47,13 @@ func onNewHost(t *testing.T, story func(*testing.T, *machine)) {
 		story(t, newMachine(t))
 		return
 	}
+
 	need.UserNamespaces(t, "test")
 	need.Programs(t, "ip")
 	t.Parallel()
 	runtime.LockOSThread() // the parent-death signal is sent when the thread ends
 	defer runtime.UnlockOSThread()
+
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-host-root="+t.TempDir(),
 		"-test.gocoverdir="+flag.Lookup("test.gocoverdir").Value.String())
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
@@ -61,6 +63,7 @@ func onNewHost(t *testing.T, story func(*testing.T, *machine)) {
 		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}},
 		Pdeathsig:   syscall.SIGKILL,
 	}
+
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 		t.Errorf("on the new host: %v\n%s", err, out)

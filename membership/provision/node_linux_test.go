@@ -216,6 +216,7 @@ func serveConfigMap(t *testing.T) (configuration func() string) {
 		Data map[string]string `json:"data"`
 	}
 	object.Data = map[string]string{"ClusterConfiguration": clusterConfiguration}
+
 	ca := newCA(t, "/etc/kubernetes/pki")
 	server := http2test.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
@@ -229,6 +230,7 @@ func serveConfigMap(t *testing.T) (configuration func() string) {
 contexts: [{name: c, context: {cluster: c, user: u}}]
 clusters: [{name: c, cluster: {server: %q, certificate-authority: %s}}]
 users: [{name: u, user: {token: secret}}]`, server.URL, ca.File))
+
 	return func() string {
 		mu.Lock()
 		defer mu.Unlock()

@@ -17,12 +17,14 @@ func ExampleCheck() {
 			{ID: 3, Name: "m3", Started: true},
 		},
 	}
+
 	fmt.Println(s.Count())
 	var refusal *quorum.Refusal
 	if errors.As(quorum.Check(s, quorum.Step{Kind: quorum.AddLearner}), &refusal) {
 		fmt.Println(refusal)
 		fmt.Println("first:", refusal.Remedy)
 	}
+
 	s = s.After(refusal.Remedy[0])
 	fmt.Println(s.Count())
 	fmt.Println(quorum.Check(s, quorum.Step{Kind: quorum.AddLearner}))

@@ -13,11 +13,13 @@ import (
 func TestOperatorsNeverCostQuorum(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
+
 	unlocked := sound
 	unlocked.may, unlocked.shared = withoutLock, true
 	unlocked.failures = []slot{silent}
 	large := sound
 	large.room, large.learners, large.failures = 7, 2, []slot{silent}
+
 	for _, c := range []struct {
 		title string
 		model model

@@ -36,6 +36,7 @@ func (b bounds) each(look func(State) bool) (states int) {
 		}
 	}
 	close(parts)
+
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {

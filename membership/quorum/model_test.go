@@ -62,6 +62,7 @@ func (m model) run() (worlds int, story []string) {
 	m.known = make(map[[slots]slot][]Step)
 	seen := make(map[world]event)
 	var queue []world
+
 	visit := func(w world, e event) (violation bool) {
 		w.canonical()
 		if _, known := seen[w]; known {
@@ -75,6 +76,7 @@ func (m model) run() (worlds int, story []string) {
 		queue = append(queue, w)
 		return false
 	}
+
 	for w := range m.beginnings {
 		visit(w, event{})
 	}
@@ -197,6 +199,7 @@ func (m model) choices(w world, s State) []Step {
 	if known {
 		return safe
 	}
+
 	for _, leader := range s.Members {
 		s.Leader = leader.ID
 		for _, kind := range kinds[1:] {
@@ -211,6 +214,7 @@ func (m model) choices(w world, s State) []Step {
 			}
 		}
 	}
+
 	m.known[w.slots] = safe
 	return safe
 }

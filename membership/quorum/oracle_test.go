@@ -79,6 +79,7 @@ func oracle(s State, step Step) Reason {
 			voters++
 		}
 	}
+
 	switch step.Kind {
 	case AddLearner, Promote, Remove, Update, MoveLeader:
 	default:
@@ -99,6 +100,7 @@ func oracle(s State, step Step) Reason {
 	case leader == nil || leader.Learner || !leader.Answers:
 		return NoLeader
 	}
+
 	switch step.Kind {
 	case AddLearner:
 		return oracleOfAdd(s, *leader, learners)
@@ -209,6 +211,7 @@ func played(s State, step Step) State {
 		}
 		out.Members = append(out.Members, m)
 	}
+
 	if step.Kind == AddLearner {
 		out.Members = append(out.Members, Member{ID: step.ID, Learner: true})
 	}

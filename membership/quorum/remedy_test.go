@@ -29,6 +29,7 @@ type route struct {
 func TestRemediesAreTheShortest(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
+
 	lengths := make(map[int]int)
 	states := 0
 	look := func(s State) {
@@ -42,6 +43,7 @@ func TestRemediesAreTheShortest(t *testing.T) {
 			if err == nil {
 				continue
 			}
+
 			var refusal *Refusal
 			if !errors.As(err, &refusal) {
 				t.Fatalf("%v: %v", step, err)
@@ -55,6 +57,7 @@ func TestRemediesAreTheShortest(t *testing.T) {
 				lengths[0]++
 				continue
 			}
+
 			heals, err := follow(s, append(remedy, step))
 			if err != nil {
 				t.Fatalf("%v: remedy %v: %v\n%s", step, remedy, err, describe(s))
@@ -66,6 +69,7 @@ func TestRemediesAreTheShortest(t *testing.T) {
 			lengths[len(remedy)]++
 		}
 	}
+
 	for voters := 1; voters <= 3; voters++ {
 		for learners := range 2 {
 			for s := range statesOf(voters, learners, healed) {
@@ -73,12 +77,14 @@ func TestRemediesAreTheShortest(t *testing.T) {
 			}
 		}
 	}
+
 	skipped := 0
 	for s := range statesOf(6, 1, healed) { // some larger states
 		if skipped++; skipped%400 == 0 {
 			look(s)
 		}
 	}
+
 	t.Logf("%d states; refusals by the number of steps of their remedy, 0 for none: %v", states, lengths)
 }
 
@@ -178,6 +184,7 @@ func shortest(all map[place]route, step Step) (best route, found bool) {
 func TestStateAfterAStepAgreesWithTheOracle(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
+
 	states, steps := 0, 0
 	for voters := 1; voters <= 4; voters++ {
 		for learners := range 2 {
@@ -200,5 +207,6 @@ func TestStateAfterAStepAgreesWithTheOracle(t *testing.T) {
 			}
 		}
 	}
+
 	t.Logf("%d states, %d steps", states, steps)
 }

@@ -44,10 +44,12 @@ func checkZones(t *testing.T, s State, voters, spread int) {
 	for i := range voters {
 		s.Members[i].Zone = []string{"east", "west"}[spread>>i&1]
 	}
+
 	found := s.Zones()
 	if !slices.IsSortedFunc(found, func(a, b ZoneLoss) int { return strings.Compare(a.Zone, b.Zone) }) || len(found) > 2 {
 		t.Fatalf("zones %v", found)
 	}
+
 	in := 0
 	for _, zone := range found {
 		left := slices.Clone(s.Members)
@@ -64,6 +66,7 @@ func checkZones(t *testing.T, s State, voters, spread int) {
 			t.Fatalf("without %s: %v\n%s", zone.Zone, zone.Left, describe(s))
 		}
 	}
+
 	if in != voters {
 		t.Fatalf("%d of %d voters are in a zone", in, voters)
 	}

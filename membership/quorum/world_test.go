@@ -116,6 +116,7 @@ func (w *world) fail(i int, how slot) {
 	if !counts {
 		return
 	}
+
 	for a := range w.accounts {
 		if w.accounts[a] != void && w.slots[i]&(counted<<a) == 0 {
 			w.accounts[a]--
@@ -159,6 +160,7 @@ func (w *world) act(op, room int, shared bool) {
 	if shared && w.pending[other] != 0 && w.accounts[op] < w.accounts[other] {
 		w.copyAccount(op, other)
 	}
+
 	target := slices.IndexFunc(w.slots[:], func(s slot) bool { return s&(aimedAt<<op) != 0 })
 	kind := kinds[w.pending[op]]
 	w.forget(op)

@@ -113,16 +113,19 @@ func (c *command) run(line string) error {
 			args = append(args, word)
 		}
 	}
+
 	o := c.options()
 	o.Etcd, o.WholeNodes, o.Gone = etcdclient.Config{Endpoints: c.Endpoints()}, flags["--control-plane"] != nil, flags["--gone"]
 	if args[0] == "restart" {
 		return c.restart(o, args[1:], flags)
 	}
+
 	r, err := Begin(c.ctx, o, c.observe())
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	var goal membership.Goal
 	switch args[0] {
 	case "add":
@@ -151,6 +154,7 @@ func (c *command) change(r *Rollout, goal membership.Goal) error {
 		c.planned = listSteps(plan, c.work.Steps)
 		return r.Prepare(c.ctx)
 	}
+
 	e := membership.Executor{
 		Client: r.Connect(), Endpoints: c.Endpoints(), Who: "ann", Now: c.Now, Sleep: c.Sleep, Wait: r.Wait,
 		Apiservers: r, Approve: approve, Reporter: observer,
@@ -161,6 +165,7 @@ func (c *command) change(r *Rollout, goal membership.Goal) error {
 			return nil
 		},
 	}
+
 	seen, err := e.Run(c.ctx, goal)
 	if err != nil && !c.leavesFailure {
 		c.left, err = r.TakeBack(c.ctx, e, err)

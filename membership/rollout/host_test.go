@@ -202,12 +202,14 @@ func (h *fakeHost) look() provision.Report {
 	}
 	r.Name = cmp.Or(h.hostname, h.name)
 	r.Etcdha = h.etcdha
+
 	if n := h.notice; n != nil {
 		r.Unfinished = []unfinished.Work{{
 			Code: finding.RestartUnfinished, Since: n.Since, Continue: n.Change.Line + n.Change.Flags,
 			StopsEtcd: h.note != nil && h.note.isOpen,
 		}}
 	}
+
 	r.Etcd.NeedsGuard = h.needsGuard
 	if r.Etcd.Owner = h.owner; h.flags != nil {
 		r.Etcd.File, r.Etcd.Flags, r.Etcd.Version, r.Etcd.Program = "etcd.service", h.flags, h.version, provision.Program

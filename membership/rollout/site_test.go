@@ -41,6 +41,7 @@ func newSite(t *testing.T, description string) *site {
 		s.hosts = append(s.hosts, &fakeHost{site: s, name: fmt.Sprint("m", n), address: fmt.Sprint("192.0.2.", n)})
 		s.hosts[len(s.hosts)-1].version = "3.6.16"
 	}
+
 	seen := s.observe()
 	s.id = seen.ClusterID
 	for _, m := range seen.Listed() {
@@ -53,6 +54,7 @@ func newSite(t *testing.T, description string) *site {
 		h.owner, h.isDown = datadir.Owner{Cluster: s.id, Member: uint64(m.ID)}, m.Status == nil
 		h.hasProgram, h.hasCertificate, h.hasService, h.hasSecrets = true, true, true, true
 	}
+
 	s.host("m9").rewire()
 	return s
 }

@@ -62,10 +62,12 @@ func TestFindForeign(t *testing.T) {
 		"/etc/systemd/system/k0scontroller.service":                     serviceWith("ExecStart=/usr/local/bin/k0s controller"),
 	}
 	host := on(files)
+
 	found, err := Find(host)
 	if err != nil || len(found) != len(files) {
 		t.Fatalf("%q, %v", found, err)
 	}
+
 	for _, name := range found {
 		var refusal *Refusal
 		if f, err := Read(host, name); !errors.As(err, &refusal) {

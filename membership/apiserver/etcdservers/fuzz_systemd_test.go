@@ -45,11 +45,13 @@ func fuzzRead(t *testing.T, host fstest.MapFS, name string) {
 	if err != nil {
 		return
 	}
+
 	target := []string{"https://10.99.0.1:2379", "https://[fd00::1]:2379"}
 	after, err := f.With(target)
 	if err != nil {
 		return
 	}
+
 	host[f.Path[1:]] = &fstest.MapFile{Data: after}
 	again, err := Read(host, name)
 	if err != nil {

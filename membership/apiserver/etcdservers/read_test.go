@@ -30,6 +30,7 @@ func TestNotRegularFiles(t *testing.T) {
 		}
 	}
 	host := os.DirFS(root)
+
 	for name, reason := range map[string]string{
 		"/etc/fifo": "/etc/fifo: is not a regular file", "/etc/endless": "is not a regular file", "/etc": "/etc: is not a regular file",
 		"/etc/large": "is too large", unitPath: "/etc/fifo: is not a regular file",
@@ -37,6 +38,7 @@ func TestNotRegularFiles(t *testing.T) {
 		_, err := Read(host, name)
 		refused(t, err, reason)
 	}
+
 	if _, err := Read(host, "/etc/none"); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), " /etc/none:") {
 		t.Errorf("%v", err)
 	}

@@ -53,11 +53,13 @@ func (s systemd) load(t *testing.T, files fstest.MapFS, unit string, env ...stri
 	for name, f := range files {
 		write(t, root, name, string(f.Data), 0o644)
 	}
+
 	cmd := exec.CommandContext(t.Context(), s.analyze, "--man=no", "--root="+root, "verify", unit)
 	cmd.Env = append(append(os.Environ(), "SYSTEMD_LOG_LEVEL=debug", "SYSTEMD_LOG_TARGET=console"), env...)
 	var out, complaints strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &complaints
 	l := loaded{err: cmd.Run()}
+
 	own, start := false, false
 	for line := range strings.Lines(out.String()) {
 		text := strings.TrimSpace(line)
@@ -179,6 +181,7 @@ func TestVariablesMatchSystemd(t *testing.T) {
 		}
 		files[name] = &fstest.MapFile{Data: data}
 	}
+
 	s, err := systemdunit.Host{FS: files}.ServiceOf(unit)
 	if err != nil {
 		t.Fatal(err)
@@ -191,10 +194,12 @@ func TestVariablesMatchSystemd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got strings.Builder
 	for _, c := range commands {
 		fmt.Fprintf(&got, "%q\n", c.Expand(vars.Value))
 	}
+
 	want, err := os.ReadFile("testdata/systemd/expand.answer")
 	if err != nil {
 		t.Fatal(err)
@@ -216,6 +221,7 @@ func TestEnvironmentMatchesSystemd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cases := 0
 	for _, e := range entries {
 		if path.Ext(e.Name()) == ".answer" {
@@ -228,6 +234,7 @@ func TestEnvironmentMatchesSystemd(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := answer(t, "environment/"+e.Name(), func(t *testing.T, s systemd) string { return askEnvironment(t, s, name) })
+
 			data, err := os.ReadFile(name)
 			if err != nil {
 				t.Fatal(err)
@@ -236,6 +243,7 @@ func TestEnvironmentMatchesSystemd(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got strings.Builder
 			for _, variable := range slices.Sorted(maps.Keys(asked)) {
 				fmt.Fprintf(&got, "%s: %s\n", variable, quote([]string{"/bin/true", "<" + all[variable].Value + ">"}))
@@ -245,6 +253,7 @@ func TestEnvironmentMatchesSystemd(t *testing.T) {
 			}
 		})
 	}
+
 	if cases < 10 {
 		t.Fatalf("only %d cases", cases)
 	}

@@ -28,12 +28,14 @@ func hosts(t testing.TB, folder string) []host {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var all []host
 	for _, name := range names {
 		archive, err := txtar.ParseFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		h := host{name: strings.TrimSuffix(filepath.Base(name), ".txtar"), files: fstest.MapFS{}}
 		for _, f := range archive.Files {
 			h.files[f.Name] = &fstest.MapFile{Data: f.Data, Mode: 0o644}
@@ -43,6 +45,7 @@ func hosts(t testing.TB, folder string) []host {
 				h.read = append(h.read, file)
 			}
 		}
+
 		if len(h.read) == 0 && len(archive.Files) == 1 {
 			h.read = []string{"/" + archive.Files[0].Name}
 		}
@@ -107,6 +110,7 @@ func summary(t *testing.T, h host, name string) string {
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
+
 	var out strings.Builder
 	fmt.Fprintf(&out, "%s: %s, %s, %s, unit %q\n", f.Path, f.Form, f.Flag, f.Where, f.Unit)
 	for _, server := range f.Servers {
@@ -118,6 +122,7 @@ func summary(t *testing.T, h host, name string) string {
 	if ca, ok := f.Value("--etcd-cafile"); ok {
 		fmt.Fprintf(&out, "CA %s, on the host %s\n", ca, f.HostPath(ca))
 	}
+
 	after, err := f.With(append(slices.Clone(f.Servers[1:]), "https://etcd-new.example.net:2379", "https://10.99.0.1:2379"))
 	if err != nil {
 		t.Fatal(err)
@@ -181,6 +186,7 @@ func hostThereAndBack(t *testing.T, h host, target []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	there, err := f.With(target)
 	if err != nil {
 		t.Fatalf("to %q: %v", target, err)
@@ -189,6 +195,7 @@ func hostThereAndBack(t *testing.T, h host, target []string) {
 	if err != nil || !slices.Equal(changed.Servers, target) {
 		t.Fatalf("to %q: %v, %v", target, changed, err)
 	}
+
 	back, err := changed.With(f.Servers)
 	if err != nil {
 		t.Fatalf("back from %q: %v", target, err)
@@ -205,6 +212,7 @@ func TestForeignFiles(t *testing.T) {
 	if len(all) < 15 {
 		t.Fatalf("only %d foreign files", len(all))
 	}
+
 	var got strings.Builder
 	for _, h := range all {
 		f, err := Read(h.files, h.read[0])
@@ -218,5 +226,6 @@ func TestForeignFiles(t *testing.T) {
 		}
 		fmt.Fprintf(&got, "%s\n  %v\n  %s\n", h.name, refusal, refusal.Instead)
 	}
+
 	golden(t, "foreign", "all", got.String())
 }

@@ -55,6 +55,7 @@ func wordsOf(t *testing.T, h host) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var all []string
 	for _, c := range commands {
 		all = append(all, strings.ReplaceAll(quote(c.Words), "%H", hostname))

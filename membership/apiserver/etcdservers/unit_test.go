@@ -278,6 +278,7 @@ func TestHoldingAnOlderContent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	older, err := f.Holding([]byte("OPTS=--etcd-servers=https://10.0.0.9:2379\n"))
 	expect.NoError(t, err)
 	if older.Path != "/etc/flags" {
@@ -286,6 +287,7 @@ func TestHoldingAnOlderContent(t *testing.T) {
 	if want := []string{"https://10.0.0.9:2379"}; !slices.Equal(older.Servers, want) {
 		t.Fatalf("got the servers %q, want %q", older.Servers, want)
 	}
+
 	again, err := older.With(f.Servers)
 	if err != nil || string(again) != "OPTS=--etcd-servers="+twoServers+"\n" {
 		t.Fatalf("%q, %v", again, err)

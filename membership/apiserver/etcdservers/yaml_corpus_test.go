@@ -95,6 +95,7 @@ func describe(t *testing.T, name string, data []byte) string {
 	if ca, ok := f.Value("--etcd-cafile"); ok {
 		fmt.Fprintf(&out, "CA %s, on the host %s\n", ca, f.HostPath(ca))
 	}
+
 	target := append(slices.Clone(f.Servers[1:]), "https://etcd-new.example.net:2379", "https://10.99.0.1:2379")
 	after, err := f.With(target)
 	if err != nil {
@@ -136,6 +137,7 @@ func TestYAMLRoundTrip(t *testing.T) {
 func thereAndBack(t *testing.T, name string, data []byte, target []string) {
 	t.Helper()
 	f := mustRead(t, name, data)
+
 	there, err := f.With(target)
 	if err != nil {
 		t.Fatalf("%s to %q: %v", name, target, err)
@@ -144,6 +146,7 @@ func thereAndBack(t *testing.T, name string, data []byte, target []string) {
 	if !slices.Equal(changed.Servers, target) {
 		t.Fatalf("%s to %q: the list reads %q", name, target, changed.Servers)
 	}
+
 	back, err := changed.With(f.Servers)
 	if err != nil {
 		t.Fatalf("%s from %q back: %v", name, target, err)
@@ -188,6 +191,7 @@ func randomServers(random *rand.Rand, present []string) []string {
 	if len(all) == 0 {
 		return []string{"https://etcd.example.net:2379"}
 	}
+
 	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -214,6 +218,7 @@ func hunks(before, after []string) []hunk {
 			}
 		}
 	}
+
 	var all []hunk
 	i, j := 0, 0
 	for i < len(before) || j < len(after) {

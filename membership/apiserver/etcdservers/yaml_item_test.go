@@ -50,6 +50,7 @@ func TestRandomManifests(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	alphabet := []string{"a", "b", " ", " ", "\n", "'", `"`, `\`, ":", "#", ",", "[", "ü", "😀", "-", "\t", "https://a:1"}
 	styles := []yaml.Style{0, yaml.DoubleQuotedStyle, yaml.SingleQuotedStyle, yaml.LiteralStyle, yaml.FoldedStyle}
+
 	changed := 0
 	for range 500 {
 		scalar := func(text string) *yaml.Node {
@@ -67,12 +68,14 @@ func TestRandomManifests(t *testing.T) {
 		if random.IntN(3) == 0 {
 			command.Style = yaml.FlowStyle
 		}
+
 		var data bytes.Buffer
 		encoder := yaml.NewEncoder(&data)
 		encoder.SetIndent(2 + random.IntN(4))
 		if err := encoder.Encode(map[string]any{"kind": "Pod", "spec": map[string]any{"containers": []any{map[string]any{"name": "a", "command": command}}}}); err != nil {
 			t.Fatal(err)
 		}
+
 		f, err := readFrom("kube-apiserver.yaml", data.Bytes())
 		if err != nil {
 			continue // the emitter writes some texts that the other parser refuses, such as a tab at the start
@@ -86,6 +89,7 @@ func TestRandomManifests(t *testing.T) {
 		}
 		changed++
 	}
+
 	if changed < 200 {
 		t.Errorf("only %d manifests were changed", changed)
 	}
