@@ -16,8 +16,8 @@ import (
 
 // This file checks the commands, flags and variables that the manual mentions. Other tests run its examples.
 //
-// A sentence often has only a part of a command, such as a flag without its value. So unlike TestPrintedCommandsCanBePasted, these tests check only
-// the names.
+// A sentence often has only a part of a command, such as a flag without its value. So unlike TestPrintedCommandsCanBePasted,
+// these tests check only the names.
 
 // flagsOfOthers has the flags of etcd, Kubernetes and other programs that the manual mentions without their command.
 const flagsOfOthers = `
