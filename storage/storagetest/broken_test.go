@@ -54,10 +54,13 @@ var brokenStores = []struct {
 	{"believes what a reader says of its size", "the announced size of a reader may be wrong", "no such object", broken{put: believesSize}},
 	{"has room for 512 bytes of a key", "a key may have 700 bytes", "File name too long", broken{put: shortKeys}},
 	{"opens when cancelled", "a cancelled Open returns an error", "cancelled open: <nil>", broken{open: opensCancelled}},
-	{"ends what is read when cancelled", "a read that is cancelled does not look complete", "ends after 1000 of 16777216 bytes with <nil>", broken{open: endsCancelled}},
+	{"ends what is read when cancelled", "a read that is cancelled does not look complete",
+		"got 1000 bytes and no error, want all 16777216 bytes", broken{open: endsCancelled}},
 	{"keeps no time", "a listing has the times of the objects", "a was put at 0001-01-01", broken{list: changedList(func(o storage.Object) storage.Object { o.Modified = time.Time{}; return o })}},
 	{"takes its own time zone for UTC", "a listing has the times of the objects", "want between", broken{list: changedList(func(o storage.Object) storage.Object { o.Modified = o.Modified.Add(time.Hour); return o })}},
-	{"lists 1000 objects", "a listing of many pages is complete", `list "": 1000 objects, want 1234; the first difference is at 1000`, broken{list: func(ctx context.Context, m *memory, prefix string, yield func(storage.Object, error) bool) {
+	{"lists 1000 objects", "a listing of many pages is complete", `list "": got 1000 objects, want 1234`, broken{list: func(
+		ctx context.Context, m *memory, prefix string, yield func(storage.Object, error) bool,
+	) {
 		firstObjects(1000, nil)(ctx, m, prefix)(yield)
 	}}},
 	{"deletes nothing", "Delete removes only its object", "open b/c: <nil>", broken{remove: deletesNothing}},
