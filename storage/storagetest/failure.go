@@ -50,7 +50,7 @@ func failingReader(t testing.TB, s storage.Store) {
 			empty(t, s, aKey)
 		}
 	}
-	put(t, s, aKey, content(2, 1000)) // nothing stands in the way of the next try
+	put(t, s, aKey, content(2, 1000)) // the failed Put must not block the next one
 	holds(t, s, aKey, content(2, 1000))
 }
 

@@ -128,7 +128,7 @@ func Flip(offset int64) Fault {
 // Overwrite makes a Put replace an existing object, like a server that ignores the
 // condition of the request. If the reader fails, the old object stays.
 func Overwrite() Fault {
-	var one sync.Mutex // two that removed the same object at once would not both win
+	var mu sync.Mutex // makes Delete and Put one step, so that concurrent Puts all succeed
 	return Fault{
 		name: "overwrite",
 		put: func(ctx context.Context, s storage.Store, key string, r io.Reader) error {
@@ -136,8 +136,8 @@ func Overwrite() Fault {
 			if err != nil {
 				return err
 			}
-			one.Lock()
-			defer one.Unlock()
+			mu.Lock()
+			defer mu.Unlock()
 			if err := s.Delete(ctx, key); err != nil {
 				return err
 			}
@@ -166,7 +166,7 @@ func changed(change func(io.Reader) io.Reader) Fault {
 			if err := s.Put(ctx, key, change(r)); err != nil {
 				return err
 			}
-			_, err := io.Copy(io.Discard, r) // who lies about success has read it all
+			_, err := io.Copy(io.Discard, r) // a Put that reports success must have read all of its input
 			return err
 		},
 		open: func(ctx context.Context, s storage.Store, key string) (io.ReadCloser, error) {

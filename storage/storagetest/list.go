@@ -46,7 +46,7 @@ func listPrefixes(t testing.TB, s storage.Store) {
 	if listed := list(t, s, ""); len(listed) > 0 {
 		t.Errorf("a store that was never written to lists %v", listed)
 	}
-	for i := range listKeys { // in an order that is not theirs
+	for i := range listKeys { // put the keys out of order
 		i = (i*5 + 3) % len(listKeys)
 		put(t, s, listKeys[i], content(1, int64(i)))
 	}
@@ -86,7 +86,7 @@ func listModified(t testing.TB, s storage.Store) {
 	}
 }
 
-// pageKeys are more than one page of a listing, which has 1000 keys on S3.
+// pageKeys is a number of keys that exceeds one page of a listing, which has 1000 keys on S3.
 const pageKeys = 1234
 
 func listPages(t testing.TB, s storage.Store) {

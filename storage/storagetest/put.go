@@ -28,7 +28,7 @@ var putChecks = []check{
 func comesBack(t testing.TB, s storage.Store) {
 	put(t, s, aKey, content(1, 100_000))
 	holds(t, s, aKey, content(1, 100_000))
-	holds(t, s, aKey, content(1, 100_000)) // reading takes nothing away
+	holds(t, s, aKey, content(1, 100_000)) // the object can be read again
 
 	const beside = "default/cdf818194e3a8c32-0f1e2d3c/snapshots/20261120T235211Z-r42-ab12/manifest.json"
 	put(t, s, beside, iotest.OneByteReader(strings.NewReader("{}")))
@@ -89,7 +89,7 @@ func neverOverwritten(t testing.TB, s storage.Store) {
 	}
 }
 
-// racers put one key at the same time.
+// racers is the number of writers that put one key at the same time.
 const racers = 16
 
 func oneWinner(t testing.TB, s storage.Store) {
@@ -158,27 +158,28 @@ func notThereBefore(t testing.TB, s storage.Store) {
 
 // watch lists the store at each read, including the one that returns io.EOF.
 type watch struct {
-	t     testing.TB
-	s     storage.Store
-	r     io.Reader
-	n     int64
-	shown int64 // n at the last look
-	ended bool
+	t         testing.TB
+	s         storage.Store
+	r         io.Reader
+	n         int64
+	checkedAt int64 // the value of n at the last check
+	ended     bool
 }
 
 func (w *watch) Read(p []byte) (int, error) {
 	n, err := w.r.Read(p)
 	w.ended = err == io.EOF
 	w.n += int64(n)
-	if w.ended || w.n-w.shown >= part/4 {
-		w.shown = w.n
-		w.look()
+	if w.ended || w.n-w.checkedAt >= part/4 {
+		w.checkedAt = w.n
+		w.checkInvisible()
 	}
 	return n, err
 }
 
-// look must not call t.Fatal, because a store may read in a goroutine of its own.
-func (w *watch) look() {
+// checkInvisible fails if the unfinished object can be listed or opened. It must not call t.Fatal, because a store may
+// read in a goroutine of its own.
+func (w *watch) checkInvisible() {
 	for o, err := range w.s.List(w.t.Context(), "") {
 		if err != nil {
 			w.t.Errorf("list after %d bytes: %v", w.n, err)

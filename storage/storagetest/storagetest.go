@@ -36,7 +36,7 @@ type check struct {
 
 var checks = slices.Concat(putChecks, failureChecks, openChecks, listChecks, deleteChecks, optionalChecks)
 
-// aKey is a key such as backups have.
+// aKey is a typical key of a backup.
 const aKey = "default/cdf818194e3a8c32-0f1e2d3c/snapshots/20261120T235211Z-r42-ab12/db.zst"
 
 // part is larger than what a store is likely to send at a time. Content of several
@@ -99,7 +99,7 @@ func sameStream(is, want io.Reader) (size int64, err error) {
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
 			return size, err
 		}
-		m, _ := io.ReadFull(want, b) // made here, so that it cannot fail
+		m, _ := io.ReadFull(want, b) // the test generates this stream, so it cannot fail
 		switch i := differAt(a[:n], b[:m]); {
 		case i >= 0 && i == n:
 			return size, fmt.Errorf("it ends after %d bytes, which is too early", size+int64(i))
@@ -108,7 +108,9 @@ func sameStream(is, want io.Reader) (size int64, err error) {
 		case i >= 0:
 			return size, fmt.Errorf("it differs at byte %d", size+int64(i))
 		}
-		if size += int64(n); n < len(a) {
+
+		size += int64(n)
+		if n < len(a) {
 			return size, nil
 		}
 	}

@@ -1,5 +1,5 @@
-// Package dbtest has the storage of an etcd member for tests, without raft: etcd's own backend, lessor and key-value store.
-// Impossible errors panic.
+// Package dbtest provides the storage of an etcd member for tests, without raft: etcd's own backend, lessor and key-value store.
+// Its functions panic on errors that a test does not expect.
 package dbtest
 
 import (
@@ -31,19 +31,19 @@ type DB struct {
 	KV      mvcc.KV
 }
 
-// New returns the storage of a new member until the test ends.
+// New returns the storage of a new member. It is closed when the test ends.
 func New(t testing.TB) *DB {
 	d := Open(filepath.Join(t.TempDir(), "db"), mvcc.StoreConfig{})
 	t.Cleanup(d.Close)
 	return d
 }
 
-// Open opens the db file at path, as the start of a member does, until Close.
+// Open opens the db file at path, as a starting member does. The caller must call Close.
 func Open(path string, config mvcc.StoreConfig) *DB {
 	return open(path, openBackend(path, bolt.FreelistArrayType), config)
 }
 
-// OpenWithFreelist is like [Open], with a kind of freelist. That decides which free pages are used first.
+// OpenWithFreelist is like [Open], but selects the type of freelist, which decides which free pages are used first.
 func OpenWithFreelist(path string, freelist bolt.FreelistType) *DB {
 	return open(path, openBackend(path, freelist), mvcc.StoreConfig{})
 }
@@ -60,7 +60,7 @@ func openBackend(path string, freelist bolt.FreelistType) backend.Backend {
 	})
 }
 
-// Close ends everything, also a compaction. A second call does nothing.
+// Close closes the storage and stops a running compaction. A second call does nothing.
 func (d *DB) Close() {
 	if d.Backend == nil {
 		return
@@ -94,11 +94,11 @@ func (d *DB) Compact(revision int64) {
 
 // Settle waits until the compactions that were scheduled have finished.
 func (d *DB) Settle() {
-	done, _ := d.KV.Compact(traceutil.TODO(), -1) // compacted already: waits for the ones before
+	done, _ := d.KV.Compact(traceutil.TODO(), -1) // this revision is already compacted, so the call only waits for earlier compactions
 	<-done
 }
 
-// Apply stores the entry of the raft log that the member has applied last.
+// Apply records the last raft entry that the member has applied.
 func (d *DB) Apply(term, index uint64) {
 	schema.NewMembershipBackend(zap.NewNop(), d.Backend).MustCreateBackendBuckets()
 	Write(d.Backend, func(tx backend.UnsafeReadWriter) { schema.UnsafeUpdateConsistentIndex(tx, index, term) })
@@ -115,7 +115,7 @@ func stream(be backend.Backend) []byte {
 	return Seal(b.Bytes())
 }
 
-// Write makes one change of the db.
+// Write changes the db in one transaction.
 func Write(be backend.Backend, change func(backend.UnsafeReadWriter)) {
 	tx := be.BatchTx()
 	tx.LockOutsideApply()
@@ -133,8 +133,8 @@ func Alter(t testing.TB, snapshot []byte, change func(backend.Backend)) []byte {
 	return stream(be)
 }
 
-// Replace returns a snapshot in which another text of the same length takes the place of from everywhere, with a right digest,
-// as of a member whose disk has changed it.
+// Replace returns a snapshot in which each occurrence of a text is replaced by another text of the same length. The digest is
+// valid, as if the member's disk had corrupted the db before the snapshot was taken.
 func Replace(t testing.TB, snapshot []byte, from, to string) []byte {
 	t.Helper()
 	db := Unseal(snapshot)

@@ -14,7 +14,7 @@ import (
 // Zone has the records that a server knows.
 type Zone []dnsmessage.Resource
 
-// Parse reads records as zone files have them, one a line, without TTL and class:
+// Parse reads records in the format of a zone file, one per line, without TTL and class:
 //
 //	_etcd-client._tcp.etcd.example. SRV 0 0 2379 m1.etcd.example.
 //	m1.etcd.example. A 192.0.2.1
@@ -40,7 +40,8 @@ func parseRecord(line string) (r dnsmessage.Resource, err error) {
 	}
 
 	r.Header.Class = dnsmessage.ClassINET
-	if r.Header.Name, err = dnsmessage.NewName(fields[0]); err != nil {
+	r.Header.Name, err = dnsmessage.NewName(fields[0])
+	if err != nil {
 		return r, err
 	}
 
@@ -48,13 +49,15 @@ func parseRecord(line string) (r dnsmessage.Resource, err error) {
 	case "A":
 		r.Header.Type = dnsmessage.TypeA
 		var address netip.Addr
-		if address, err = netip.ParseAddr(data); err == nil {
+		address, err = netip.ParseAddr(data)
+		if err == nil {
 			r.Body = &dnsmessage.AResource{A: address.As4()}
 		}
 	case "SRV":
 		r.Header.Type = dnsmessage.TypeSRV
 		srv, target := new(dnsmessage.SRVResource), ""
-		if _, err = fmt.Sscan(data, &srv.Priority, &srv.Weight, &srv.Port, &target); err == nil {
+		_, err = fmt.Sscan(data, &srv.Priority, &srv.Weight, &srv.Port, &target)
+		if err == nil {
 			srv.Target, err = dnsmessage.NewName(target)
 		}
 		r.Body = srv
@@ -73,7 +76,7 @@ func (z Zone) Serve(conn net.PacketConn) {
 			return
 		}
 		if reply, err := z.reply(buffer[:n]); err == nil {
-			_, _ = conn.WriteTo(reply, from) // a client asks again
+			_, _ = conn.WriteTo(reply, from) // the client retries if the reply is lost
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package etcdtest runs real members of etcd for tests. A test binary that imports it is an etcd as well: members are child
+// Package etcdtest runs real members of etcd for tests. A test binary that imports it can also run as etcd: members are child
 // processes of that binary.
 package etcdtest
 
@@ -36,7 +36,7 @@ func Command(t testing.TB) []string {
 	return []string{self, memberArgument}
 }
 
-// patience is a time limit for what takes seconds on an idle machine.
+// patience is the time limit for an operation that takes seconds on an idle machine.
 const patience = 3 * time.Minute
 
 // New returns a cluster that a test can start. It is closed when the test ends. Parent, Command and Now are set here.
@@ -67,7 +67,8 @@ func Cluster(t testing.TB, o throwaway.Options) *throwaway.Cluster {
 	return c
 }
 
-// Start runs a cluster of one member in this process, which starts faster. It uses TLS if change sets that; change may be nil.
+// Start runs a cluster of one member in this process, which starts faster. The optional callback can change its
+// configuration, for example to enable TLS.
 func Start(t testing.TB, change func(*embed.Config)) (clientURL string) {
 	t.Helper()
 	c := embed.NewConfig()

@@ -57,8 +57,8 @@ func reset(w http.ResponseWriter) {
 // resetRequest forwards half of the body and then resets the connection.
 func (p *Proxy) resetRequest(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength > 0 {
-		r.Body = io.NopCloser(&changing{r: r.Body, at: r.ContentLength / 2, then: cut})
-		p.forward.ServeHTTP(&unheard{header: http.Header{}}, r)
+		r.Body = io.NopCloser(&changingBody{r: r.Body, at: r.ContentLength / 2, then: cut})
+		p.forward.ServeHTTP(&discardedResponse{header: http.Header{}}, r)
 	}
 	reset(w)
 }
@@ -74,13 +74,13 @@ func (p *Proxy) late(w http.ResponseWriter, r *http.Request, fault Fault) {
 		}
 		select {
 		case <-time.After(lateness):
-		case <-p.broken:
+		case <-p.testEnded:
 		}
 	}
 
 	if r.ContentLength > 0 {
 		last := func(b []byte) (int, error) { wait(); return len(b), nil }
-		r.Body = io.NopCloser(&changing{r: r.Body, at: r.ContentLength - 1, then: last})
+		r.Body = io.NopCloser(&changingBody{r: r.Body, at: r.ContentLength - 1, then: last})
 	} else {
 		wait()
 	}
@@ -100,11 +100,11 @@ func (p *Proxy) stall(r *http.Request, fault Fault) {
 	p.timeOut(r)
 	select {
 	case <-r.Context().Done():
-	case <-p.broken:
+	case <-p.testEnded:
 	}
 }
 
-// refuse responds with an error document. S3 and Azure have the same, and Azure repeats the code in a header.
+// refuse responds with an error document. S3 and Azure use the same format, and Azure repeats the code in a header.
 func refuse(w http.ResponseWriter, r *http.Request, status int, code string) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	w.Header().Set("Content-Type", "application/xml")
@@ -115,10 +115,10 @@ func refuse(w http.ResponseWriter, r *http.Request, status int, code string) {
 	}
 }
 
-// spoil forwards the request and then damages the response.
-func (p *Proxy) spoil(w http.ResponseWriter, r *http.Request, fault Fault) {
+// damageResponse forwards the request and then damages the response.
+func (p *Proxy) damageResponse(w http.ResponseWriter, r *http.Request, fault Fault) {
 	kind := fault.Kind
-	answer := &kept{unheard: unheard{header: http.Header{}}}
+	answer := &recordedResponse{discardedResponse: discardedResponse{header: http.Header{}}}
 	p.forward.ServeHTTP(answer, r)
 	half := len(answer.body) / 2
 
@@ -132,7 +132,7 @@ func (p *Proxy) spoil(w http.ResponseWriter, r *http.Request, fault Fault) {
 	if kind == CorruptAnswer && len(answer.body) > 0 {
 		answer.body[half] ^= 1
 	}
-	if half == 0 && (kind == ResetAnswer || kind == StallAnswer) { // the body is too short for half of it
+	if half == 0 && (kind == ResetAnswer || kind == StallAnswer) { // the body is too short to send half of it
 		if kind == StallAnswer {
 			p.stall(r, fault)
 		}
@@ -172,35 +172,35 @@ func (p *Proxy) trickle(w http.ResponseWriter, body []byte) {
 	}
 }
 
-// unheard discards a response.
-type unheard struct{ header http.Header }
+// discardedResponse discards a response.
+type discardedResponse struct{ header http.Header }
 
-func (u *unheard) Header() http.Header         { return u.header }
-func (u *unheard) WriteHeader(int)             {}
-func (u *unheard) Write(p []byte) (int, error) { return len(p), nil }
+func (u *discardedResponse) Header() http.Header         { return u.header }
+func (u *discardedResponse) WriteHeader(int)             {}
+func (u *discardedResponse) Write(p []byte) (int, error) { return len(p), nil }
 
-// kept records a response before it is changed.
-type kept struct {
-	unheard
+// recordedResponse records a response before it is changed.
+type recordedResponse struct {
+	discardedResponse
 	status int
 	body   []byte
 }
 
-func (k *kept) WriteHeader(status int) { k.status = status }
+func (k *recordedResponse) WriteHeader(status int) { k.status = status }
 
-func (k *kept) Write(p []byte) (int, error) {
+func (k *recordedResponse) Write(p []byte) (int, error) {
 	k.body = append(k.body, p...)
 	return len(p), nil
 }
 
-// changing is a body that applies a change to the byte at an offset.
-type changing struct {
+// changingBody is a body that applies a change to the byte at an offset.
+type changingBody struct {
 	r    io.Reader
 	at   int64
 	then func(p []byte) (int, error)
 }
 
-func (c *changing) Read(p []byte) (int, error) {
+func (c *changingBody) Read(p []byte) (int, error) {
 	if c.at == 0 {
 		n, err := c.r.Read(p[:min(len(p), 1)])
 		if n == 1 {

@@ -20,20 +20,20 @@ import (
 type Proxy struct {
 	Endpoint string
 
-	forward *httputil.ReverseProxy
-	broken  chan struct{} // closed when the test ends, to end stalled requests
+	forward   *httputil.ReverseProxy
+	testEnded chan struct{} // closed when the test ends, to end stalled requests
 
 	underWay sync.WaitGroup
 
 	impatient sync.Map      // the connections of impatient clients, by their local address
-	received  chan struct{} // such a client has received the start of a response
+	received  chan struct{} // signals that an impatient client has received the start of a response
 
-	mu       sync.Mutex
-	faults   []*planned
-	requests []string
-	answer   func(*http.Response)
-	hear     func(*http.Request) (status int, code string)
-	tell     func(http.Header)
+	mu         sync.Mutex
+	faults     []*planned
+	requests   []string
+	answer     func(*http.Response)
+	onRequest  func(*http.Request) (status int, code string)
+	onResponse func(http.Header)
 }
 
 // Fault is a fault of some requests.
@@ -50,7 +50,7 @@ type planned struct {
 	seen int
 }
 
-// Start starts a proxy with a certificate, which reaches the server at endpoint by transport. It ends with the test.
+// Start starts a TLS proxy that forwards requests to endpoint through transport. It stops when the test ends.
 func Start(t testing.TB, endpoint string, transport *http.Transport, cert tls.Certificate) *Proxy {
 	t.Helper()
 	target, err := url.Parse(endpoint)
@@ -58,7 +58,7 @@ func Start(t testing.TB, endpoint string, transport *http.Transport, cert tls.Ce
 		t.Fatal(err)
 	}
 
-	p := &Proxy{broken: make(chan struct{}), received: make(chan struct{}, 1)}
+	p := &Proxy{testEnded: make(chan struct{}), received: make(chan struct{}, 1)}
 	p.forward = &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
@@ -77,7 +77,7 @@ func Start(t testing.TB, endpoint string, transport *http.Transport, cert tls.Ce
 	front.TLS.DynamicRecordSizingDisabled = true // or the first record of a response could have only headers; see deliver
 	http2test.Start(front)
 	t.Cleanup(func() {
-		close(p.broken)
+		close(p.testEnded)
 		front.CloseClientConnections()
 		front.Close()
 		transport.CloseIdleConnections()
@@ -110,29 +110,29 @@ func (p *Proxy) Requests() []string {
 func (p *Proxy) Wait() { p.underWay.Wait() }
 
 // Answer sets a function that changes each response of the server, or nil for none.
-// With it, a server reports what it did not do, or the reverse.
+// A test uses it to make the server report an action that did not happen, or hide one that did.
 func (p *Proxy) Answer(change func(*http.Response)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.answer = change
 }
 
-// Imitate makes the proxy act like another server. hear gets each request, and may change it, or refuse it by returning
-// a status and an error code. tell changes the headers of each response. Both may be nil.
-func (p *Proxy) Imitate(hear func(*http.Request) (status int, code string), tell func(http.Header)) {
+// Imitate makes the proxy act like another server. onRequest may change each request, or refuse it by returning
+// a status and an error code. onResponse changes the headers of each response. Both may be nil.
+func (p *Proxy) Imitate(onRequest func(*http.Request) (status int, code string), onResponse func(http.Header)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.hear, p.tell = hear, tell
+	p.onRequest, p.onResponse = onRequest, onResponse
 }
 
 func (p *Proxy) refuses(w http.ResponseWriter, r *http.Request) bool {
 	p.mu.Lock()
-	hear := p.hear
+	onRequest := p.onRequest
 	p.mu.Unlock()
-	if hear == nil {
+	if onRequest == nil {
 		return false
 	}
-	status, code := hear(r)
+	status, code := onRequest(r)
 	if status != 0 {
 		refuse(w, r, status, code)
 	}
@@ -141,10 +141,10 @@ func (p *Proxy) refuses(w http.ResponseWriter, r *http.Request) bool {
 
 func (p *Proxy) modify(response *http.Response) error {
 	p.mu.Lock()
-	change, tell := p.answer, p.tell
+	change, onResponse := p.answer, p.onResponse
 	p.mu.Unlock()
-	if tell != nil {
-		tell(response.Header)
+	if onResponse != nil {
+		onResponse(response.Header)
 	}
 	if change != nil {
 		change(response)
@@ -186,12 +186,12 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case ResetBefore:
 		reset(w)
 	case ResetAfter:
-		p.forward.ServeHTTP(&unheard{header: http.Header{}}, r)
+		p.forward.ServeHTTP(&discardedResponse{header: http.Header{}}, r)
 		reset(w)
 	case ResetRequest:
 		p.resetRequest(w, r)
 	case CorruptRequest:
-		r.Body = io.NopCloser(&changing{r: r.Body, at: r.ContentLength / 2, then: flip})
+		r.Body = io.NopCloser(&changingBody{r: r.Body, at: r.ContentLength / 2, then: flip})
 		p.forward.ServeHTTP(w, r)
 	case LateRequest:
 		p.late(w, r, fault)
@@ -203,6 +203,6 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case SlowDown:
 		refuse(w, r, http.StatusServiceUnavailable, "SlowDown")
 	case ResetAnswer, StallAnswer, SlowAnswer, CorruptAnswer:
-		p.spoil(w, r, fault)
+		p.damageResponse(w, r, fault)
 	}
 }

@@ -22,7 +22,7 @@ func (p *Proxy) Impatient(ctx context.Context) context.Context {
 	})
 }
 
-// timeOut does to the connection of an impatient client what the timer of a store does.
+// timeOut expires the connection of an impatient client, as the store's own timeout would.
 func (p *Proxy) timeOut(r *http.Request) {
 	if conn, ok := p.impatient.Load(r.RemoteAddr); ok {
 		_ = conn.(net.Conn).SetDeadline(time.Unix(1, 0))
@@ -33,7 +33,7 @@ func (p *Proxy) timeOut(r *http.Request) {
 // the headers and some of the body, so that a download makes progress before it times out.
 func (p *Proxy) deliver(w http.ResponseWriter, r *http.Request, body []byte) {
 	select {
-	case <-p.received: // of an earlier response
+	case <-p.received: // discard the signal of an earlier response
 	default:
 	}
 	_, _ = w.Write(body)

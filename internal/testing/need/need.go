@@ -18,7 +18,7 @@ type T interface {
 	Fatal(args ...any)
 }
 
-// missing ends a test.
+// missing skips a test that lacks something, or fails it in CI.
 func missing(t T, what, target string) {
 	t.Helper()
 	message := "needs " + what + ": make " + target

@@ -1,4 +1,5 @@
-// Package pasted checks and runs the blocks of commands that a person pastes from a page or a runbook. CONTRIBUTING.md has their form.
+// Package pasted checks and runs the blocks of commands that a person pastes from a page or a runbook. CONTRIBUTING.md describes
+// the form of these blocks.
 package pasted
 
 import (
@@ -17,14 +18,14 @@ func Script(blocks ...string) string {
 }
 
 var (
-	// An empty line does not end an indented block.
+	// codeBlock matches a fenced or indented block. An empty line does not end an indented block.
 	codeBlock = regexp.MustCompile("(?m)^ *```(\\w*).*\n((?s:.*?))^ *```$|^\n((?: {4}.*\n)(?:\n* {4}.*\n)*)")
-	// An indented block does not name its language.
+	// commandLine recognizes shell commands in an indented block, which does not name its language.
 	commandLine = regexp.MustCompile(`(?m)^[({ ]{0,2}(?:\w+=|\S+\.sh\b|(?:\S*bin/\S+|etcd(?:ha|utl)|\w+ctl|kubeadm|k[03]s|rke2|oc|helm|` +
 		`ansible\S*|docker|age\S*|openssl|ssh\S*|scp|curl|git|go|make|sudo|export|cd|cp|mv|rm|mkdir|install|tar|cat|echo|sed|dpkg|rpm) )`)
-	// These begin a transcript, a unit, and a table of commands.
+	// notForPasting matches the start of a transcript, a systemd unit, or a table of commands.
 	notForPasting = regexp.MustCompile(`^(?:\$ |\[\w+\]\n|etcdha [a-z ]+ {3}[a-z])`)
-	// A pipe has the status of its last command. These fail if they get no input.
+	// needsInput matches commands that fail without input. This matters because a pipe has the status of its last command.
 	needsInput = regexp.MustCompile(`^(?:kubectl .*(?:apply|create) |grep |sha256sum (?:-c|--check)|.*\btar -(?:x|-extract))`)
 )
 
@@ -98,7 +99,7 @@ func (b block) checkCommand(s *syntax.Stmt, isLast bool) error {
 		}
 		return err
 	case *syntax.Subshell:
-		// A loop that ends at a failure, or retries that end with one.
+		// Accept a loop that exits at the first failure, and a retry loop that fails after its last try.
 		if text := b.text(c); strings.HasSuffix(text, "|| exit; done)") || strings.HasSuffix(text, "; false)") {
 			return nil
 		}

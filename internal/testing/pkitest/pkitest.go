@@ -43,8 +43,8 @@ func New(t testing.TB) *CA {
 	return a
 }
 
-// Issue makes the files NAME.crt and NAME.key: a certificate for both sides of a connection, on 127.0.0.1 unless a change
-// says otherwise.
+// Issue makes the files NAME.crt and NAME.key: a certificate for both clients and servers. It is valid for 127.0.0.1,
+// unless a callback changes the template.
 func (a *CA) Issue(t testing.TB, name string, changes ...func(*x509.Certificate)) (cert, key string) {
 	t.Helper()
 	c, k := template(name), newKey(t)

@@ -22,7 +22,8 @@ var add = flag.Bool("release", false, "add what is new to the lists of what was 
 func Check(t testing.TB, list string, offered []string) {
 	t.Helper()
 	data, err := os.ReadFile(list)
-	if first := *add && errors.Is(err, fs.ErrNotExist); err != nil && !first {
+	isNewList := *add && errors.Is(err, fs.ErrNotExist)
+	if err != nil && !isNewList {
 		t.Fatal(err)
 	}
 

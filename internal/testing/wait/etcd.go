@@ -21,7 +21,9 @@ func Etcd[T any](t testing.TB, request func(context.Context) (T, error)) T {
 	Until(t, "a request to etcd", func(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, requestLimit)
 		defer cancel()
-		if response, err = request(ctx); err != nil && !isTemporary(err) {
+
+		response, err = request(ctx)
+		if err != nil && !isTemporary(err) {
 			return Final(err)
 		}
 		return err

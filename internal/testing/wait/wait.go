@@ -46,7 +46,7 @@ func For(ctx context.Context, limit time.Duration, try func(context.Context) err
 		if final, ok := errors.AsType[finalError](err); ok {
 			return final.error
 		}
-		// The error of a try that the end of the wait has interrupted says less than the one before.
+		// Keep the previous error if the end of the wait interrupted this try, because that error says more.
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
-// What [Entra] accepts.
+// These are the credentials that [Entra] accepts.
 const (
 	Tenant       = "the-tenant"
 	ClientSecret = "secret-of-the-application"
@@ -29,7 +29,7 @@ var Token = part(`{"alg":"HS256","typ":"JWT"}`) + "." +
 
 func part(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 
-// Entra imitates Microsoft Entra ID, and at the path /managed the endpoint of a managed identity as App Service has it.
+// Entra imitates Microsoft Entra ID, and serves App Service's managed identity endpoint at the path /managed.
 type Entra struct {
 	URL string
 

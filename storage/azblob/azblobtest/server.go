@@ -50,13 +50,13 @@ func Setenv() {
 		}
 	}
 	for name, value := range map[string]string{"AZURE_STORAGE_KEY": Key, "IDENTITY_ENDPOINT": "http://127.0.0.1:1", "IDENTITY_HEADER": identityHeader} {
-		_ = os.Setenv(name, value) // fails only for names that no environment has
+		_ = os.Setenv(name, value) // fails only for an invalid name
 	}
 }
 
 var ofAzure = regexp.MustCompile(`^(AZURE|AZCOPY|IDENTITY|IMDS|MSI|MSAL)_`)
 
-// Server is an Azurite on 127.0.0.1, with its own TLS certificate. It ends with the test, also if that is killed.
+// Server is an Azurite on 127.0.0.1, with its own TLS certificate. It stops when the test ends or is killed.
 type Server struct {
 	Endpoint string      // https://127.0.0.1:port
 	CA       *pkitest.CA // of the server and of its proxies; the server keeps its data in the same directory

@@ -34,7 +34,7 @@ var Dialects = []Dialect{
 
 type hearing = func(*http.Request) (int, string)
 
-// first returns the first refusal of its parts.
+// first combines request hooks. The combined hook returns the first refusal.
 func first(parts ...hearing) hearing {
 	return func(r *http.Request) (int, string) {
 		for _, hear := range parts {

@@ -65,7 +65,7 @@ func (s *Server) write(t testing.TB, name, text string) string {
 func (s *Server) run(t testing.TB, cmd *exec.Cmd, env ...string) {
 	cmd.Env = append(env, "HOME="+s.ca.Dir, "TMPDIR="+s.ca.Dir, "PATH="+os.Getenv("PATH"), "GOGC=400")
 	cmd.Stdout, cmd.Stderr = s.log, s.log
-	ended, err := tied.Start(cmd) // A test that exceeds its time limit stops nothing.
+	ended, err := tied.Start(cmd) // A test that times out runs no cleanup.
 	if err != nil {
 		t.Fatalf("start %s: %v", cmd.Path, err)
 	}
@@ -98,7 +98,7 @@ func (s *Server) answers(ctx context.Context) error {
 	return err
 }
 
-// stores puts an object, for servers that answer before their disks are ready.
+// stores checks that the server can store an object. Some servers respond before their disks are ready.
 func (s *Server) stores(ctx context.Context) error {
 	client, name := s.Client(), "ready"
 	_, _ = client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &name}, once) // An earlier try may have created it.

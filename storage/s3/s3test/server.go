@@ -24,7 +24,7 @@ import (
 const region = "us-east-1"
 
 // Server is an S3 server on 127.0.0.1, with its own TLS certificate and credentials.
-// It keeps its data in a temporary directory, and ends with the test, also if that is killed.
+// It keeps its data in a temporary directory, and stops when the test ends or is killed.
 type Server struct {
 	Endpoint  string // https://127.0.0.1:port
 	CAFile    string // of the server, and of every [Proxy] of it; the server keeps its data beside it
@@ -69,7 +69,7 @@ func Env() []string {
 func Setenv() {
 	for _, pair := range Env() {
 		name, value, _ := strings.Cut(pair, "=")
-		_ = os.Setenv(name, value) // fails only for names that no environment has
+		_ = os.Setenv(name, value) // fails only for an invalid name
 	}
 }
 
