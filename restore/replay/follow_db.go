@@ -59,8 +59,9 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	case d.state.Lineage != old.Lineage:
 		f.Log.Warn("switching the standby to the cluster's new lineage", "lineage", d.state.Lineage, "before", old.Lineage)
 	case d.state.Revision < old.Revision:
-		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the change log reach only revision %d, "+
-			"which is older than the standby's current data", b.ID, d.state.Revision)), d.close())
+		return errors.Join(cmp.Or(logErr, fail.Verificationf(
+			"backup %s and the change log reach only revision %d, which is older than the standby's current data",
+			b.ID, d.state.Revision)), d.close())
 	}
 
 	if err := f.place(ctx, d, path); err != nil {

@@ -145,8 +145,8 @@ func (h *History) Now() (*Moment, error) {
 		listed := snapshot.Listing{ID: p.ID}
 		began, _ := listed.Began()
 		if own := p.Lineage == h.Lineage(); own && snapshot.HighestRevision([]snapshot.Listing{listed}) > revision || !own && began.After(until) {
-			return nil, fail.WithHint(fmt.Errorf("the newest data is not available: backup %s is newer than the change log, "+
-				"and that backup cannot be read: %w", p.ID, p.Err),
+			return nil, fail.WithHint(fmt.Errorf(
+				"the newest data is not available: backup %s is newer than the change log, and that backup cannot be read: %w", p.ID, p.Err),
 				provenHint, revision)
 		}
 	}

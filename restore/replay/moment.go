@@ -80,8 +80,9 @@ func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, erro
 		return State{}, err
 	}
 	if !m.canStartFrom(d.state) {
-		return State{}, errors.Join(fmt.Errorf("the standby has changed since this command started: it is now at revision %d, "+
-			"and can no longer be used to reach revision %d", d.state.Revision, m.Revision), d.close())
+		return State{}, errors.Join(fmt.Errorf(
+			"the standby has changed since this command started: it is now at revision %d, and can no longer be used to reach revision %d",
+			d.state.Revision, m.Revision), d.close())
 	}
 	return m.replay(ctx, d)
 }

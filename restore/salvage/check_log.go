@@ -253,8 +253,8 @@ func (c *checker) checkEnd(ctx context.Context) error {
 		if c.AuthEnabled || len(c.Alarms) > 0 {
 			c.mayLackEnd = true
 		} else if !c.missing.has(noEnd) {
-			c.contradict(c.revision+1, noEnd, "the db ends at revision %d and lacks the write of raft entry %d, although that entry "+
-				"is marked as applied", c.revision, e.Index)
+			c.contradict(c.revision+1, noEnd,
+				"the db ends at revision %d and lacks the write of raft entry %d, although that entry is marked as applied", c.revision, e.Index)
 		}
 	})
 }

@@ -58,8 +58,7 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 	}
 
 	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {
-		d.Err = errors.New("the last WAL record was only partly written; no acknowledged write is affected unless the disk " +
-			"lost synced data")
+		d.Err = errors.New("the last WAL record was only partly written; no acknowledged write is affected unless the disk lost synced data")
 		d.Fatal = false
 	}
 	return d

@@ -52,8 +52,7 @@ func openMember(dir, walDir string) (*Member, error) {
 	files.WAL = cmp.Or(walDir, files.WAL)
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, fail.WithHint(fail.Usagef("%s is a file, not an etcd data directory", dir),
-			"specify the directory that contains member/ (unpack an archive first); if you have only a db file, place it at "+
-				"DIR/member/snap/db")
+			"specify the directory that contains member/ (unpack an archive first); if you have only a db file, place it at DIR/member/snap/db")
 	}
 
 	m := &Member{Dir: dir, files: files, dbs: []*dbFile{openDBFile(files.DB)}, log: new(log)}
@@ -183,8 +182,9 @@ func (m *Member) describeDB() {
 		d.Etcd = msgBadPages
 	case isBehind:
 		d.Etcd = msgNoSnapshot
-		d.Err = cmp.Or(d.Err, fmt.Errorf("the db is out of date: it has applied the raft log only up to entry %d, "+
-			"but the member has a raft snapshot at entry %d", m.Applied.Index, m.log.snapshot))
+		d.Err = cmp.Or(d.Err, fmt.Errorf(
+			"the db is out of date: it has applied the raft log only up to entry %d, but the member has a raft snapshot at entry %d",
+			m.Applied.Index, m.log.snapshot))
 	}
 
 	if d.Err != nil {

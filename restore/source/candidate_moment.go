@@ -125,8 +125,8 @@ func (a *candidate) chooseLineage(ctx context.Context, q Query) error {
 		a.Catalog.Lineage = trusted[0].Lineage()
 		return nil
 	case len(lineages) == 1:
-		return fail.WithHint(fail.Usagef("only one lineage (history of the cluster) includes that moment, and it is marked suspicious "+
-			"because its backups may be missing data"),
+		return fail.WithHint(fail.Usagef(
+			"only one lineage (history of the cluster) includes that moment, and it is marked suspicious because its backups may be missing data"),
 			"to use it anyway, add %s", a.LineageFlags())
 	}
 
@@ -143,7 +143,7 @@ func (a *candidate) liveLineage(ctx context.Context, q Query) string {
 
 	previous, _ := a.Catalog.Continued(ctx, q.Live(ctx))
 	line, _, _ := a.Catalog.Line(ctx, q.Live)
-	if previous == nil || len(line) == 0 {
+	if previous == nil || len(line) == 0 { // line is empty if the store has failed between the two calls
 		return ""
 	}
 	return line[0].Cluster.Lineage
