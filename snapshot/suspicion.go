@@ -96,7 +96,8 @@ func suspicion(m *Manifest, lastTrusted *Backup, alreadyLost bool) string {
 		return ""
 	}
 
-	behind := (alreadyLost || begins && m.Revision < lastTrusted.Revision) && lastTrusted.TotalKeys > 0
+	wentBack := begins && m.Revision < lastTrusted.Revision
+	behind := (alreadyLost || wentBack) && lastTrusted.TotalKeys > 0
 	hasLostKeys := (begins || lastTrusted.Values.HasKubernetes()) && hasLostMostKeys(m, lastTrusted.Manifest)
 	if !behind && !hasLostKeys {
 		if m.lacksKubeSystemOf(lastTrusted.Manifest) {
