@@ -189,5 +189,5 @@ func (t *target) sync(path string) error {
 	}
 	defer f.Close()
 
-	return atomicfile.Sync(f)
+	return t.fsync(f)
 }

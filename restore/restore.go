@@ -108,6 +108,9 @@ type Options struct {
 	// ServiceOwner is the user as which etcd runs on this host, or nil. Without an Owner, it gets the files that would
 	// otherwise stay with root.
 	ServiceOwner *Owner
+
+	// fsync makes a file or a directory durable. It is [atomicfile.Sync], unless a test records the calls.
+	fsync func(*os.File) error
 }
 
 // Result describes the restored member.
@@ -211,6 +214,9 @@ func newPlan(o Options) (*plan, error) {
 	if o.WALDir == filepath.Join(o.DataDir, "member", "wal") {
 		o.WALDir = ""
 	}
+	if o.fsync == nil {
+		o.fsync = atomicfile.Sync
+	}
 
 	return &plan{Options: o, members: members}, nil
 }
@@ -233,7 +239,7 @@ func (o Options) sync(f *os.File) error {
 	if o.NoSync {
 		return nil
 	}
-	return atomicfile.Sync(f)
+	return o.fsync(f)
 }
 
 // StartFlags returns the flags that start etcd on the restored data: one list for each member, sorted by member name. It

@@ -31,6 +31,7 @@ type target struct {
 	dataDir string
 	walDir  string // empty if the WAL is inside the member directory
 	noSync  bool
+	fsync   func(*os.File) error
 	suffix  string // see [Options.SetAside]
 
 	owner           *Owner // nil if the files stay with the user of this process
@@ -46,7 +47,7 @@ type target struct {
 // openTarget checks that the destination directories are empty, and creates the staging directories.
 func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
 	t := &target{
-		dataDir: o.DataDir, walDir: o.WALDir, noSync: o.NoSync, suffix: o.SetAside,
+		dataDir: o.DataDir, walDir: o.WALDir, noSync: o.NoSync, fsync: o.fsync, suffix: o.SetAside,
 		owner: cmp.Or(o.Owner, defaultOwner(o)), isOwnerRequired: o.Owner != nil,
 	}
 	if err := t.check(in.Revision); err != nil {
