@@ -142,6 +142,7 @@ func TestTargetIsTakenMeanwhile(t *testing.T) {
 		{"the member", []string{"etcd/"}, "", "etcd/member/snap/db", "place member: "},
 		{"the member, with a new WAL", []string{"etcd/", "disk/"}, "disk/wal", "etcd/member/snap/db", "place member: "},
 		{"the member, with a WAL in an empty directory", []string{"etcd/", "disk/wal/"}, "disk/wal", "etcd/member/snap/db", "place member: "},
+		{"the member, beside a name like the WAL's", []string{"etcd/", "disk/wal./"}, "disk/wal", "etcd/member/snap/db", "place member: "},
 		{"the WAL", []string{"etcd/", "disk/"}, "disk/wal", "disk/wal/0.wal", "move the WAL to "},
 	}
 	for _, test := range tests {

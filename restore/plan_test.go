@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -227,4 +228,15 @@ func TestDefaultDataDir(t *testing.T) {
 	if got := names("."); len(got) < 3 || got[1] != "m1.etcd" {
 		t.Errorf("restored into %q", got)
 	}
+}
+
+// Paths do not follow a member whose name is a common word, but its default directory does.
+func TestDefaultDataDirOfAMemberNamedEtcd(t *testing.T) {
+	o := options("etcd.etcd", "etcd=https://10.0.0.1:2380,m2=https://10.0.0.2:2380")
+	o.Name = "etcd"
+
+	flags, err := restore.StartFlags(o)
+
+	expect.NoError(t, err)
+	expect.Equal(t, "flag of m2", flags[1][1], "--data-dir="+must.Get(filepath.Abs("m2.etcd")))
 }
