@@ -5,9 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // observed returns what is seen of a cluster in memory.
@@ -92,4 +94,42 @@ func TestMissingNodes(t *testing.T) {
 	if got := MissingNodes(nodes[2:], now, ""); got != "" {
 		t.Errorf("all have come back: %q", got)
 	}
+}
+
+// The snapshot has revision 1000 and 500 keys.
+func TestNumbersAreJudgedAtTheirLimits(t *testing.T) {
+	const bumped = restore.KubernetesBump + 1000
+	plain := Snapshot{revision: 1000, keys: 500}
+	kubernetes := Snapshot{revision: 1000, keys: 500, Kubernetes: true}
+	restoredBefore := Snapshot{revision: 1000, highest: bumped + 1, keys: 500, Kubernetes: true}
+	for _, c := range []struct {
+		name           string
+		snapshot       Snapshot
+		cluster        Cluster
+		revision, keys snapshot.Verdict
+	}{
+		{"the same numbers", plain, Cluster{revision: 1000, keys: 500}, snapshot.Match, snapshot.Match},
+		{"an earlier revision", plain, Cluster{revision: 999, keys: 500}, snapshot.Mismatch, snapshot.Match},
+		{"too small a bump", kubernetes, Cluster{revision: 999 + bumpThreshold, keys: 500}, snapshot.Mismatch, snapshot.Match},
+		{"the smallest bump", kubernetes, Cluster{revision: 1000 + bumpThreshold, keys: 500}, snapshot.Match, snapshot.Match},
+		{"below an earlier bump", restoredBefore, Cluster{revision: bumped, keys: 500}, snapshot.Mismatch, snapshot.Match},
+		{"ten writes and the marker", kubernetes, Cluster{revision: bumped + 10, keys: 489}, snapshot.Match, snapshot.Match},
+		{"one more key is missing", kubernetes, Cluster{revision: bumped + 10, keys: 488}, snapshot.Match, snapshot.Mismatch},
+		{"the same without Kubernetes", plain, Cluster{revision: 1010, keys: 488}, snapshot.Match, snapshot.NotComparable},
+	} {
+		expect.Equal(t, c.name+": revision", c.snapshot.compareRevision(c.cluster.revision).Verdict, c.revision)
+		expect.Equal(t, c.name+": keys", c.snapshot.compareKeys(&c.cluster).Verdict, c.keys)
+	}
+}
+
+func TestClusterWithoutARevisionHasOnlyItsVotersCompared(t *testing.T) {
+	s := Snapshot{revision: 1000, keys: 500, voters: []string{"m1", "m2", "m3", "m4"}}
+
+	checks := s.Compare(&Cluster{Members: observed(t, "m1 leader\nm2\nm3 stopped")})
+
+	if len(checks) != 1 {
+		t.Fatalf("got the checks %+v, want only that of the voters", checks)
+	}
+	expect.Equal(t, "verdict", checks[0].Verdict, snapshot.Mismatch)
+	expect.Contains(t, checks[0].Detail, "2 of 3 healthy", "before the restore there were 4")
 }
