@@ -113,7 +113,7 @@ func (t *target) place(from, to string) error {
 // rollBackWAL undoes the move of the WAL directory. commit calls it if the member could not be moved into place.
 func (t *target) rollBackWAL() {
 	if t.walDir == "" {
-		return
+		return // the renames below would fail, but must not even be tried with paths relative to the working directory
 	}
 
 	_ = os.Rename(t.walDir, t.walPath()) // abort removes the staged WAL later

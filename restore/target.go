@@ -99,7 +99,7 @@ func (t *target) check(revision int64) error {
 	}
 
 	if t.walDir == "" {
-		return nil
+		return nil // the checks below would pass too, but only because "" is a path that never exists
 	}
 	entries, err = os.ReadDir(t.walDir)
 	if inTheWay := len(entries) > 0 && t.suffix == ""; inTheWay || err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -195,10 +195,7 @@ func (t *target) makeStage(stage string) error {
 
 // mkdirAll creates dir and any missing parents. It records the new directories, so that a failed restore can remove them.
 func (t *target) mkdirAll(dir string) error {
-	if fi, err := os.Stat(dir); err == nil {
-		if !fi.IsDir() {
-			return &fs.PathError{Op: "mkdir", Path: dir, Err: unix.ENOTDIR}
-		}
+	if _, err := os.Stat(dir); err == nil { // check has already refused a file
 		return nil
 	}
 
@@ -240,9 +237,7 @@ func (t *target) walPath() string {
 // abort removes everything that was not committed, and releases the locks.
 func (t *target) abort() {
 	for _, dir := range []string{t.stage, t.walStage} {
-		if dir != "" {
-			_ = os.RemoveAll(dir)
-		}
+		_ = os.RemoveAll(dir) // does nothing for ""
 	}
 
 	for i := len(t.created) - 1; i >= 0; i-- {

@@ -82,7 +82,7 @@ func (v *View) withAttributes(s State) *State {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Name != "" && len(m.ClientURLs) > 0 {
-			continue
+			continue // the search below would change nothing, and a plan calls this method very often
 		}
 
 		own := v.where(func(h *Host) bool { return h.runs(*m) })

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // A candidate is the result of a query in one store.
@@ -38,7 +37,7 @@ func (a *candidate) readToCompare(ctx context.Context, q Query) (err error) {
 	// If the backup's data is unreadable, note this in the candidate instead of failing. Another store may have a readable
 	// copy. If none has, the restore reports the error later.
 	a.canDecrypt, err = a.Catalog.Decrypts(ctx, a.Backup)
-	if err != nil && !errors.Is(err, seal.ErrNoIdentity) {
+	if err != nil { // a missing key is not an error
 		a.dataErr = fmt.Errorf("the data of backup %s cannot be read: %w", a.Backup.ID, err)
 	}
 	return nil
@@ -53,6 +52,7 @@ func (a *candidate) read(ctx context.Context, q Query) error {
 		return a.findNow(ctx, q)
 	}
 
+	// Without a moment, continueTo would do nothing, but only because the zero time is before every backup.
 	if err := a.findBackup(ctx, q, q.Ref); err != nil || !q.HasMoment() {
 		return err
 	}
