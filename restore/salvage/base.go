@@ -96,6 +96,7 @@ func (p *Plan) chooseBase(ctx context.Context) error {
 	}
 
 	for _, t := range slices.Concat(intact, damaged) {
+		// A check may read all dbs, so skip a tree that cannot give a better base.
 		if p.base.reaches(max(h.last.Index, t.RaftIndex)) && p.base.isIntact() {
 			continue
 		}

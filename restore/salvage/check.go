@@ -154,6 +154,7 @@ func (c *checker) checkVersion(r dbfile.Record) {
 	case r.Version == 1:
 		fits = !exists
 	default:
+		// The digest already differs for a key that does not exist, unless two hashes collide.
 		fits = exists && version == versionDigest(r.CreateRevision, r.Version-1)
 	}
 

@@ -68,7 +68,7 @@ func (c *checker) findInLog(r dbfile.Record, previousRevision int64) bool {
 	a := anchor{r.Main, put.index}
 	last, _ := c.anchorsAround(noEnd)
 	isOwnUpdate := put.expects > 0 && put.expects == previousRevision
-	isOwnCreation := put.expects == 0 && r.Version == 1 && previousRevision == 0
+	isOwnCreation := put.expects == 0 && previousRevision == 0
 	switch {
 	case put.index == 0, put.expects >= r.Main, put.expects == 0 && r.Version > 1:
 	case isOwnUpdate, c.history.covers(a.index, c.RaftIndex):
@@ -130,6 +130,7 @@ const maxPatches = 64
 // it writes new entries at the lost indexes. etcd does not apply these entries, because the db has already passed their
 // indexes.
 func (c *checker) checkValues(ctx context.Context) error {
+	// Avoid a second pass over the db if the log has every put that it must have.
 	if !slices.ContainsFunc(c.unlogged, func(r Revisions) bool { _, must := c.mustBeLogged(r.Last); return must }) {
 		return nil
 	}
@@ -143,6 +144,7 @@ func (c *checker) checkValues(ctx context.Context) error {
 			continue
 		}
 
+		// among should never be empty, but its bounds come from a damaged db.
 		isAtRestart := len(among) > 0 && among[0].Term != among[len(among)-1].Term
 		if isAtRestart && !c.file.isSnapshot && !mayBeDamaged(r.Record) {
 			c.diverged = among.lastIndex()
