@@ -77,14 +77,18 @@ func (m *member) segment(first, compact int64) *changelog.Segment {
 }
 
 func (m *member) replay(log ...*changelog.Segment) error {
-	return m.replica.apply(m.t.Context(), func(_ context.Context, each func(*changelog.Segment) error) error {
+	return m.replica.apply(m.t.Context(), readerOf(log...), math.MaxInt64)
+}
+
+func readerOf(log ...*changelog.Segment) reader {
+	return func(_ context.Context, each func(*changelog.Segment) error) error {
 		for _, s := range log {
 			if err := each(s); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, math.MaxInt64)
+	}
 }
 
 func pairs(t *testing.T, file *dbfile.File) (all []string) {

@@ -12,6 +12,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // segments returns a reader with one segment for each revision. The reader returns end after the last one.
@@ -46,6 +48,9 @@ func TestReadingAndApplyingEndTogether(t *testing.T) {
 		{"a part of the log", segments([]int64{3, 4, 5, 6, 7}, nil), 4, 4, nil},
 		{"damage after the revision", segments([]int64{3, 4}, damage), 4, 4, nil},
 		{"damage before the revision", segments([]int64{3, 4}, damage), 5, 4, damage},
+		{"a lost key after the revision", segments([]int64{3, 4}, seal.ErrNoIdentity), 4, 4, nil},
+		{"an outage after the revision", segments([]int64{3, 4}, storage.ErrUnavailable), 4, 4, storage.ErrUnavailable},
+		{"a hole after the revision", segments([]int64{3, 5}, nil), 3, 3, nil},
 		{"a hole", segments([]int64{3, 5, 6, 7}, nil), 7, 3, fail.ErrVerification},
 	} {
 		t.Run(c.name, func(t *testing.T) {
