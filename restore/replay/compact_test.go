@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -103,7 +104,7 @@ func pairs(t *testing.T, file *dbfile.File) (all []string) {
 }
 
 // After each compaction of random transactions, the db has the same records as etcd.
-func TestCompactionsAreThoseOfEtcd(t *testing.T) {
+func TestCompactionsKeepTheSameRecordsAsEtcd(t *testing.T) {
 	m, random := newMember(t), rand.New(rand.NewPCG(1, 0))
 	for round, compacted := 0, int64(2); round < rounds.Of(200, 40); round++ {
 		first := m.KV.Rev() + 1
@@ -169,7 +170,7 @@ func TestOnlyTheLastHashesAreCompared(t *testing.T) {
 		log, m.replica.target = append(log, s), s.Until
 	}
 	log[11].HashKV.Hash++
-	if err, s := m.replay(log...), m.replica.state; !errors.Is(err, fail.ErrVerification) || s.Hashes != 1 || s.Proven != log[10].Last {
-		t.Errorf("%+v: %v", s, err)
-	}
+	expect.ErrorIs(t, m.replay(log...), fail.ErrVerification)
+	expect.Equal(t, "matching hashes", m.replica.state.Hashes, 1)
+	expect.Equal(t, "proven revision", m.replica.state.Proven, log[10].Last)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage/file"
@@ -39,7 +40,7 @@ func historyOf(t *testing.T, headers []changelog.Header) *History {
 	return h
 }
 
-func TestATimeThatTheClockShowedTwice(t *testing.T) {
+func TestARepeatedTimeResolvesToItsFirstCapturedRevision(t *testing.T) {
 	var headers []changelog.Header
 	for _, run := range [][2]int{{1, 50}, {21, 60}, {9000, 9001}, {63, 90}} { // it is set back, and later far ahead for a moment
 		for n := run[0]; n <= run[1]; n++ {
@@ -49,9 +50,11 @@ func TestATimeThatTheClockShowedTwice(t *testing.T) {
 	h := historyOf(t, headers)
 	for at, want := range map[int]string{10: "11 []", 30: "31 [61]", 55: "86 []", 70: "101 [91]"} {
 		m, err := h.AtTime(t.Context(), second(at))
-		if err != nil || m == nil || fmt.Sprint(m.Revision, m.Others) != want {
-			t.Errorf("second %d: %+v, %v; want %s", at, m, err, want)
+		if err != nil || m == nil {
+			t.Errorf("second %d: got the moment %+v and the error %v, want %s", at, m, err, want)
+			continue
 		}
+		expect.Equal(t, fmt.Sprint("revisions at second ", at), fmt.Sprint(m.Revision, m.Others), want)
 	}
 }
 

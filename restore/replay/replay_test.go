@@ -36,7 +36,7 @@ func segments(revisions []int64, end error) reader {
 }
 
 // Whether the log or the replay ends first, the file is at the revision of the state.
-func TestReadingAndApplyingEndTogether(t *testing.T) {
+func TestTheFileIsAtTheRevisionOfTheState(t *testing.T) {
 	damage := fail.Verificationf("the segment is damaged")
 	for _, c := range []struct {
 		name        string

@@ -71,8 +71,9 @@ func TestLogsFillEachOthersHoles(t *testing.T) {
 	files := writeWAL(t, written)
 	expect.NoError(t, os.Remove(files[1]))
 	b := logIn(t, files)
-	if a.cutOff || b.cutOff || a.err() == nil || b.err() == nil {
-		t.Errorf("both are damaged, and have their end: %v, %v", a.damage, b.damage)
+	for name, l := range map[string]*log{"the log with damaged entries": a, "the log without a file": b} {
+		expect.Equal(t, name+" has lost its end", l.cutOff, false)
+		expect.Equal(t, name+" is damaged", l.err() != nil, true)
 	}
 	if got := indexes(joinLogs(a).entries); got != "[{1 4} {6 42} {44 45}]" {
 		t.Errorf("one log has %s", got)
