@@ -22,6 +22,7 @@ func historyOf(t *testing.T, headers []changelog.Header) *History {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	catalog := &snapshot.Catalog{Store: store, Cluster: "c"}
 	log, end := logOf(catalog, "1-2"), changelog.Header{}
 	for i, h := range headers {
@@ -32,6 +33,7 @@ func historyOf(t *testing.T, headers []changelog.Header) *History {
 		}
 		end = s.Header
 	}
+
 	_, mergeErr := log.Merge(t.Context())
 	h, err := Of(t.Context(), catalog, &snapshot.Backup{Manifest: &snapshot.Manifest{Cluster: snapshot.ClusterRef{Lineage: "1-2"}, Revision: 1, Started: second(0)}})
 	if err := errors.Join(mergeErr, err); err != nil {

@@ -25,12 +25,14 @@ func writeWAL(t testing.TB, batches []batch, damaged ...string) (files []string)
 	t.Helper()
 	defer func(size int64) { wal.SegmentSizeBytes = size }(wal.SegmentSizeBytes)
 	wal.SegmentSizeBytes = 3000
+
 	dir := filepath.Join(t.TempDir(), "wal")
 	ids, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(uint64(1)), ClusterID: new(uint64(7))})
 	expect.NoError(t, err)
 	w, err := wal.Create(etcdLog, dir, ids)
 	expect.NoError(t, err)
 	w.SetUnsafeNoFsync()
+
 	for _, b := range batches {
 		for index := b.first; index <= b.last; index++ {
 			state := &raftpb.HardState{Term: &b.term, Commit: new(min(b.commit, index))}
@@ -38,6 +40,7 @@ func writeWAL(t testing.TB, batches []batch, damaged ...string) (files []string)
 		}
 	}
 	expect.NoError(t, w.Close())
+
 	files, err = filepath.Glob(filepath.Join(dir, "*.wal"))
 	expect.NoError(t, err)
 	for _, name := range files {

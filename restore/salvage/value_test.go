@@ -23,9 +23,11 @@ func TestOnlyImpossibleValuesLookDamaged(t *testing.T) {
 	object := func(kind, data string) string {
 		return encode(kind, &corev1.Secret{Data: map[string][]byte{"file": []byte(data)}})
 	}
+
 	pod := encode("Pod", &corev1.Pod{Spec: corev1.PodSpec{Containers: make([]corev1.Container, 100)}})
 	const key = "/registry/things/shop/a"
 	text, block := strings.Repeat("some text\n", 10), strings.Repeat("\x00", 4096)
+
 	for _, test := range []struct {
 		name, key, value string
 		want             bool
