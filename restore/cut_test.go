@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/restore"
@@ -155,14 +156,18 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 		t.Errorf("the member is at revision %d, the report at %d, want %d", again.KV.Rev(), report.CurrentRevision(), rev)
 	}
 	got, now, then := again.answer(rev), l.answer(rev), l.answers[rev]
-	if got.content != now.content || then.content != "" && got.content != then.content {
-		t.Errorf("revision %d has\n%s\nthe live member had\n%s", rev, got.content, now.content)
+	if got.content != now.content {
+		t.Errorf("revision %d has\n%s\nthe live member has\n%s", rev, got.content, now.content)
+	}
+	if then.content != "" && got.content != then.content {
+		t.Errorf("revision %d has\n%s\nthe live member had\n%s", rev, got.content, then.content)
 	}
 	for _, live := range []answer{now, then} {
 		if live.hash.CompactRevision != got.hash.CompactRevision || live.content == "" {
 			continue
 		}
-		if compared++; got.hash != live.hash {
+		compared++
+		if got.hash != live.hash {
 			t.Errorf("revision %d has hash %+v, the live member had %+v", rev, got.hash, live.hash)
 		}
 	}
@@ -189,9 +194,9 @@ func TestRestoreAtARevision(t *testing.T) {
 		return mustRestore(t, snap, o)
 	}
 	first, second := at(atRevision(5), "m1"), at(atRevision(5), "m2")
-	if first.ClusterID != second.ClusterID || first.Report.Revision != 5 || first.Revision != 1005 {
-		t.Errorf("%+v and %+v", first, second)
-	}
+	expect.Equal(t, "cluster id of m2", second.ClusterID, first.ClusterID)
+	expect.Equal(t, "revision of the snapshot", first.Report.Revision, 5)
+	expect.Equal(t, "revision of the member", first.Revision, 1005)
 	for _, moment := range []restore.Moment{nil, atRevision(6)} {
 		if other := at(moment, "m1"); other.ClusterID == first.ClusterID {
 			t.Errorf("revision %d is in the same cluster as revision 5", other.Report.Revision)

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -139,9 +140,14 @@ func wantSameDB(t testing.TB, ours, theirs restore.Options) {
 			t.Errorf("%s: bucket, compared with etcdutl (-want +got):\n%s", bucket, diff)
 		}
 	}
-	if len(got) != len(want) || len(want["key"]) < 5 || len(want["meta"]) == 0 || len(want["alarm"]) != 1 {
-		t.Errorf("buckets %q, etcdutl's %q", got, want)
+	expect.Equal(t, "number of buckets", len(got), len(want))
+	if n := len(want["key"]); n < 5 {
+		t.Errorf("etcdutl's db has %d records, want at least 5", n)
 	}
+	if len(want["meta"]) == 0 {
+		t.Error("the bucket meta of etcdutl's db is empty")
+	}
+	expect.Equal(t, "alarms in etcdutl's db", len(want["alarm"]), 1)
 }
 
 // pairs reads a db with bbolt.

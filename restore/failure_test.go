@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -83,9 +85,8 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 				root, o := startFrom(t, from.there, from.dataDir, from.walDir)
 				before := tree(root)
 				result, err := restore.Restore(t.Context(), test.in, o)
-				if err == nil || result != nil || !strings.Contains(err.Error(), test.text) {
-					t.Errorf("result %v, error %v", result, err)
-				}
+				expect.Equal(t, "result", result, nil)
+				expect.Contains(t, err, test.text)
 				if !errors.Is(err, test.kind) {
 					t.Errorf("%v is not %v", err, test.kind)
 				}
@@ -167,8 +168,8 @@ func TestTargetIsTakenMeanwhile(t *testing.T) {
 			if got := must.Get(os.ReadFile(filepath.Join(root, test.taken))); string(got) != "precious" {
 				t.Errorf("%s holds %q", test.taken, got)
 			}
-			if fi, err := os.Stat(o.WALDir); err == nil && len(test.there) > 1 && test.there[1] == "disk/wal/" && fi.Mode().Perm() != 0o750 {
-				t.Errorf("the WAL directory has mode %v", fi.Mode())
+			if slices.Contains(test.there, "disk/wal/") {
+				expect.Equal(t, "mode of the WAL directory", must.Get(os.Stat(o.WALDir)).Mode().Perm(), 0o750)
 			}
 		})
 	}
@@ -197,9 +198,10 @@ func TestFullDiskChangesNothing(t *testing.T) {
 				before := tree(root)
 				fullAfter(t, 16<<20)
 				_, err := restore.Restore(t.Context(), test.in, o)
-				if !errors.Is(err, unix.EFBIG) || !strings.Contains(err.Error(), test.text) || fail.Hint(err) != test.hint {
-					t.Errorf("%s: error %v, hint %q", from.name, err, fail.Hint(err))
-				}
+				t.Log("from", from.name)
+				expect.ErrorIs(t, err, unix.EFBIG)
+				expect.Contains(t, err, test.text)
+				expect.Equal(t, "hint", fail.Hint(err), test.hint)
 				wantTree(t, root, before)
 			}
 		})
@@ -215,9 +217,9 @@ func TestTooLargeSnapshotIsNotRead(t *testing.T) {
 			t.Errorf("%s: the snapshot was read", from.name)
 			return nil
 		}), o)
-		if err == nil || !strings.Contains(err.Error(), "no room in ") || !strings.Contains(fail.Hint(err), "--data-dir") {
-			t.Errorf("%s: error %v, hint %q", from.name, err, fail.Hint(err))
-		}
+		t.Log("from", from.name)
+		expect.Contains(t, err, "no room in ")
+		expect.Contains(t, fail.Hint(err), "--data-dir")
 		wantTree(t, root, before)
 	}
 }

@@ -2,7 +2,6 @@ package restore_test
 
 import (
 	"bytes"
-	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -55,9 +54,9 @@ func TestInvalidCluster(t *testing.T) {
 			o := options(filepath.Join(root, "data"), oneMember)
 			test.change(&o)
 			_, err := restore.Restore(t.Context(), input(newSnapshot(t)), o)
-			if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), test.text) || !strings.Contains(fail.Hint(err), test.hint) {
-				t.Errorf("error %v, hint %q", err, fail.Hint(err))
-			}
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, test.text)
+			expect.Contains(t, fail.Hint(err), test.hint)
 			if left := names(root); len(left) != 1 {
 				t.Errorf("left are %q", left)
 			}
@@ -131,8 +130,9 @@ func TestTokens(t *testing.T) {
 		return must.Get(restore.NewToken(digest, id, strings.NewReader("")))
 	}
 	same := token("d1", "friday")
-	if again := token("d1", "friday"); again != same || !strings.HasPrefix(same, "etcdha-") || len(same) != len("etcdha-")+16 {
-		t.Errorf("one backup and restore id: %s and %s", same, again)
+	expect.Equal(t, "token for the same backup and restore id", token("d1", "friday"), same)
+	if !strings.HasPrefix(same, "etcdha-") || len(same) != len("etcdha-")+16 {
+		t.Errorf("got the token %s, want etcdha- and 16 characters", same)
 	}
 	for name, other := range map[string]string{
 		"another backup": token("d2", "friday"), "another restore id": token("d1", "monday"),

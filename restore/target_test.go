@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -259,8 +260,6 @@ func TestMissingDiskIsNamed(t *testing.T) {
 	link := filepath.Join(root, "disk")
 	must.Do(os.Symlink(filepath.Join(root, "not-mounted", "etcd"), link))
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(filepath.Join(link, "data"), oneMember))
-	if err == nil || !strings.Contains(err.Error(),
-		"directory "+link+" does not exist and cannot be created") || !strings.Contains(fail.Hint(err), "create the directory") {
-		t.Errorf("error %v, hint %q", err, fail.Hint(err))
-	}
+	expect.Contains(t, err, "directory "+link+" does not exist and cannot be created")
+	expect.Contains(t, fail.Hint(err), "create the directory")
 }

@@ -1,6 +1,7 @@
 package hostfiles
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -29,8 +30,9 @@ func TestOwnersAreFoundByName(t *testing.T) {
 		var log strings.Builder
 		p := placer{log: slog.New(slog.NewTextHandler(&log, nil))}
 		uid, gid := p.owner("/key", snapshot.HostDirectory{UID: 4001, GID: 4002, User: c.user, Group: c.group})
-		if uid != c.uid || gid != c.gid || strings.Contains(log.String(), "chown ") != c.warns {
-			t.Errorf("%+v: got %d:%d, and the log %q", c, uid, gid, log.String())
-		}
+		what := fmt.Sprintf("user %q, group %q: ", c.user, c.group)
+		expect.Equal(t, what+"uid", uid, c.uid)
+		expect.Equal(t, what+"gid", gid, c.gid)
+		expect.Equal(t, what+"advice to chown in the log "+log.String(), strings.Contains(log.String(), "chown "), c.warns)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/preview"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -134,15 +136,14 @@ func TestPreview(t *testing.T) {
 	if p.Missing[core("nodes", "")] != 1 || p.Missing[core("namespaces", "")] != 0 {
 		t.Errorf("missing: %v", p.Missing)
 	}
-	if p.Back[core("nodes", "")] != 2 || p.Back[core("secrets", "shop")] != 1 || p.Back[core("persistentvolumes", "")] != 3 {
-		t.Errorf("back: %v", p.Back)
-	}
+	expect.Equal(t, "nodes that come back", p.Back[core("nodes", "")], 2)
+	expect.Equal(t, "secrets that come back", p.Back[core("secrets", "shop")], 1)
+	expect.Equal(t, "volumes that come back", p.Back[core("persistentvolumes", "")], 3)
 	if diff := cmp.Diff([]string{"w2"}, p.Nodes); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
-	if len(p.Volumes) != 1 || p.Volumes[0].Name != "pv-1" || p.Volumes[0].Claim != "shop/data" || p.Volumes[0].Now != "shop/data-new" {
-		t.Errorf("volumes %+v", p.Volumes)
-	}
+	wantVolumes := []preview.Volume{{Name: "pv-1", Claim: "shop/data", Now: "shop/data-new"}}
+	expect.Equal(t, "volumes", p.Volumes, wantVolumes, cmpopts.IgnoreUnexported(preview.Volume{}))
 	wantBlockers(t, p, `
 		apiservices.apiregistration.k8s.io/v1beta1.metrics.k8s.io kube-system/metrics everything in the API metrics.k8s.io/v1beta1, and the deletion of namespaces
 		customresourcedefinitions.apiextensions.k8s.io/rings.example.com rings/convert reading and changing rings.example.com
@@ -152,18 +153,22 @@ func TestPreview(t *testing.T) {
 	if p, err = preview.New(t.Context(), objects.DefaultPrefix, before.db(t), nil); err != nil {
 		t.Fatal(err)
 	}
-	if p.Gone != nil || p.Nodes != nil || p.Volumes != nil || len(p.Blockers) != 4 {
-		t.Errorf("without a present cluster: %+v", p)
+	if p.Gone != nil {
+		t.Errorf("without a present cluster, %v are gone, want nil", p.Gone)
 	}
+	if p.Nodes != nil || p.Volumes != nil {
+		t.Errorf("without a present cluster, got the nodes %v and the volumes %v, want nil", p.Nodes, p.Volumes)
+	}
+	expect.Equal(t, "blockers without a present cluster", len(p.Blockers), 4)
 
 	// What is left out does not come back, blocks nothing, and will be gone.
 	leftOut := [][]byte{[]byte("/registry/validatingwebhookconfigurations/certs"), []byte("/registry/namespaces/shop")}
 	if p, err = preview.New(t.Context(), objects.DefaultPrefix, before.db(t), now.db(t), leftOut...); err != nil {
 		t.Fatal(err)
 	}
-	if p.Back[core("namespaces", "")] != 0 || p.Gone[core("namespaces", "")] != 2 || len(p.Blockers) != 2 {
-		t.Errorf("with objects left out: %+v", p)
-	}
+	expect.Equal(t, "namespaces that come back", p.Back[core("namespaces", "")], 0)
+	expect.Equal(t, "namespaces that are gone", p.Gone[core("namespaces", "")], 2)
+	expect.Equal(t, "blockers with objects left out", len(p.Blockers), 2)
 }
 
 func wantBlockers(t *testing.T, p *preview.Preview, want string) {

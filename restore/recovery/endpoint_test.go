@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -28,8 +29,12 @@ func TestEndpointDecidesTheOutcome(t *testing.T) {
 		v, waited := world("whole").observed(), time.Duration(0)
 		v.done, v.Target = c.done, c.target
 		e := endpointRecovery(&waited, func() Endpoint { return JudgeEndpoint(c.found) }).AwaitEndpoint(t.Context(), v)
-		if err, tasks := v.EndpointErr(e), v.EndpointTasks(e); waited != c.waits || (err != nil) != c.fails || (tasks != nil) != c.hasTask {
-			t.Errorf("%s: after %s: %v, %v", name, waited, err, tasks)
+		expect.Equal(t, name+": wait", waited, c.waits)
+		if err := v.EndpointErr(e); (err != nil) != c.fails {
+			t.Errorf("%s: got the error %v, want an error: %t", name, err, c.fails)
+		}
+		if tasks := v.EndpointTasks(e); (tasks != nil) != c.hasTask {
+			t.Errorf("%s: got the tasks %v, want a task: %t", name, tasks, c.hasTask)
 		}
 	}
 }

@@ -20,7 +20,8 @@ import (
 // goBack runs one call of recover --at.
 func (m *model) goBack(ctx context.Context, wanted Rollback) (_ *View, err error) {
 	defer func() { m.view.Rollback = nil }()
-	if m.view.Rollback, _, err = m.view.observed().BeginRollback(wanted, m.now); err != nil {
+	m.view.Rollback, _, err = m.view.observed().BeginRollback(wanted, m.now)
+	if err != nil {
 		return nil, err
 	}
 	return m.recover(ctx)
@@ -145,9 +146,8 @@ func TestAContinuedRollbackIsNamed(t *testing.T) {
 	_, _ = m.goBack(t.Context(), Rollback{At: "noon"})
 	v := m.view.observed()
 	var err error
-	if v.Rollback, _, err = v.BeginRollback(Rollback{At: "noon"}, m.now); err != nil {
-		t.Fatal(err)
-	}
+	v.Rollback, _, err = v.BeginRollback(Rollback{At: "noon"}, m.now)
+	expect.NoError(t, err)
 	expect.Contains(t, v.Unfinished(), "rollback to noon has not finished, and this plan completes it")
 }
 

@@ -107,8 +107,12 @@ func TestEveryPlanIsSafe(t *testing.T) {
 		_, err := m.recover(t.Context())
 		serving := m.view.where(func(h *Host) bool { return h.Etcd.Serving != nil && h.Etcd.Serving.UID == "ours" && h.APIServer.Ready })
 		refused, recovered := err != nil && len(m.taken) == 0, err == nil && len(serving) == len(hosts)
-		if newest == 0 && !refused || newest > 0 && !recovered {
-			t.Fatalf("%q, backup %t: %v after %q", hosts, m.view.Backup != nil, err, m.taken)
+		what := fmt.Sprintf("%q, backup %t: %v after %q", hosts, m.view.Backup != nil, err, m.taken)
+		if newest == 0 && !refused {
+			t.Fatalf("%s; want a refusal before the first step", what)
+		}
+		if newest > 0 && !recovered {
+			t.Fatalf("%s; want all hosts to serve, and %d do", what, len(serving))
 		}
 	}
 }

@@ -3,7 +3,6 @@ package rehearsal_test
 import (
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
@@ -95,8 +95,10 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 		s.serves(without)
 		checks := s.mustPass(snap)
 		last := checks[len(checks)-1]
-		if last.Name != "other objects" || last.Verdict != snapshot.NotComparable || !strings.HasSuffix(last.Detail, "this kube-apiserver does not serve leases.coordination.k8s.io (1)") {
-			t.Errorf("%+v", last)
+		expect.Equal(t, "last check", last.Name, "other objects")
+		expect.Equal(t, "verdict", last.Verdict, snapshot.NotComparable)
+		if want := "this kube-apiserver does not serve leases.coordination.k8s.io (1)"; !strings.HasSuffix(last.Detail, want) {
+			t.Errorf("got the detail %q, want it to end with %q", last.Detail, want)
 		}
 	})
 	t.Run("a type whose definition is there", func(t *testing.T) {
@@ -117,10 +119,10 @@ func TestEncryptedValuesNeedTheirKeys(t *testing.T) {
 	s := newStage(t, 1)
 	s.serves(answers(0, 0))
 	checks, _, err := s.run(snap)
-	isRefused := errors.Is(err, fail.ErrUsage) && strings.Contains(err.Error(), "with aescbc:v1:first")
-	if !isRefused || len(checks) > 0 || !strings.Contains(fail.Hint(err), "--encryption-provider-config") {
-		t.Errorf("checks %+v, error %v, hint %q", checks, err, fail.Hint(err))
-	}
+	expect.ErrorIs(t, err, fail.ErrUsage)
+	expect.Contains(t, err, "with aescbc:v1:first")
+	expect.Contains(t, fail.Hint(err), "--encryption-provider-config")
+	expect.Equal(t, "checks", checks, nil)
 	if n := len(s.started()); n != 0 {
 		t.Errorf("%d processes ran", n)
 	}

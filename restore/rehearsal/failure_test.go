@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -113,9 +114,9 @@ func TestMissingEtcdIsNotAVerdict(t *testing.T) {
 			s := newStage(t, 1)
 			s.options.Command = []string{command}
 			checks, logs, err := rehearsal.Run(t.Context(), same(t, good), s.options)
-			if !errors.Is(err, throwaway.ErrHost) || checks.Err() != nil || len(logs) > 0 {
-				t.Errorf("error %v, checks %v, logs %v", err, checks, logs)
-			}
+			expect.ErrorIs(t, err, throwaway.ErrHost)
+			expect.ErrorIs(t, checks.Err(), nil)
+			expect.Equal(t, "logs", logs, nil)
 		})
 	}
 }
@@ -161,9 +162,9 @@ func TestInterruptedRehearsal(t *testing.T) {
 			s := newStage(t, 1)
 			test.arrange(s)
 			checks, logs, err := s.run(same(t, good))
-			if !errors.Is(err, context.Canceled) || checks.Err() != nil || len(logs) != 0 {
-				t.Errorf("checks %+v, logs %q, error %v", checks, logs, err)
-			}
+			expect.ErrorIs(t, err, context.Canceled)
+			expect.ErrorIs(t, checks.Err(), nil)
+			expect.Equal(t, "logs", logs, nil)
 			if got := strings.Join(stageNames(checks), " "); got != strings.Join(test.done, " ") {
 				t.Errorf("stages %q, want %q", got, test.done)
 			}

@@ -121,8 +121,11 @@ func (s *stage) started() []int {
 func (s *stage) mustPass(snap rehearsal.Snapshot) snapshot.Checks {
 	s.Helper()
 	checks, logs, err := s.run(snap)
-	if err != nil || checks.Err() != nil || len(logs) != 0 {
-		s.Fatalf("error %v, checks %v, logs %q", err, checks.Err(), logs)
+	if err := errors.Join(err, checks.Err()); err != nil {
+		s.Fatalf("the rehearsal failed: %v; logs %q", err, logs)
+	}
+	if len(logs) != 0 {
+		s.Fatalf("got the logs %q, want none", logs)
 	}
 	return checks
 }

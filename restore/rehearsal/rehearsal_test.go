@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -177,9 +178,9 @@ func TestKeepCluster(t *testing.T) {
 		}
 		return errors.New("seen enough")
 	}
-	if _, _, err := s.run(same(t, good)); err == nil || err.Error() != "seen enough" || kept != 1 {
-		t.Errorf("kept %d times, error %v", kept, err)
-	}
+	_, _, err := s.run(same(t, good))
+	expect.Equal(t, "error", fmt.Sprint(err), "seen enough")
+	expect.Equal(t, "times that the cluster was kept", kept, 1)
 }
 
 func TestARehearsalThatCannotBegin(t *testing.T) {
@@ -205,9 +206,12 @@ func TestARehearsalThatCannotBegin(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := newStage(t, test.members)
 			checks, _, err := s.run(test.snap)
-			if err == nil || !strings.Contains(err.Error(), test.text) || !strings.Contains(fail.Hint(err), test.hint) || len(checks) != 0 {
-				t.Errorf("checks %+v, error %v, hint %q", checks, err, fail.Hint(err))
+			if err == nil {
+				t.Fatalf("got no error, want %q", test.text)
 			}
+			expect.Contains(t, err, test.text)
+			expect.Contains(t, fail.Hint(err), test.hint)
+			expect.Equal(t, "checks", checks, nil)
 			if test.kind != nil && !errors.Is(err, test.kind) {
 				t.Errorf("%v is not %v", err, test.kind)
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/runbook"
 )
@@ -97,17 +98,19 @@ func TestLostHostsWithoutKubeadm(t *testing.T) {
 	for _, step := range d.Steps {
 		typed += strings.Join(step.Commands, "\n") + "\n"
 	}
-	if strings.Contains(typed, "kubeadm") || !strings.HasSuffix(typed, "\netcdha apiserver rewire --from-members --topology external --yes\n") ||
-		!strings.Contains(d.When, "First install a manifest or unit") {
-		t.Errorf("%s\n%s", d.When, typed)
+	expect.Omits(t, typed, "kubeadm")
+	if want := "\netcdha apiserver rewire --from-members --topology external --yes\n"; !strings.HasSuffix(typed, want) {
+		t.Errorf("the commands do not end with %q:\n%s", want, typed)
 	}
+	expect.Contains(t, d.When, "First install a manifest or unit")
 }
 
 // After a loss of all data, no live cluster chooses among the lineages that an earlier restore has left.
 func TestInstallersRestoreOneLineageFromAllStores(t *testing.T) {
 	for _, row := range installer.Table {
 		c := stacked()
-		if c.Installer = row(t.TempDir(), "unit"); c.Installer.Recovery == nil {
+		c.Installer = row(t.TempDir(), "unit")
+		if c.Installer.Recovery == nil {
 			continue
 		}
 		var book strings.Builder

@@ -57,8 +57,10 @@ func TestASilentStoreIsGivenUpAndASlowOneIsNot(t *testing.T) {
 				}
 				return nil, err
 			})
-			if took := time.Since(began); len(got) != c.answers || took != c.takes || (err == nil) != (c.answers > 0) {
-				t.Errorf("%s: %d answers after %s, error %v", name, len(got), took, err)
+			expect.Equal(t, name+": duration", time.Since(began), c.takes)
+			expect.Equal(t, name+": answers", len(got), c.answers)
+			if (err == nil) != (c.answers > 0) {
+				t.Errorf("%s: got the error %v, want one only if no store answers", name, err)
 			}
 			if c.answers < 2 && !errors.Is(s.Failed[0].Reason, storage.ErrUnavailable) {
 				t.Errorf("%s: failed stores: %v", name, s.Failed)
@@ -96,9 +98,9 @@ func TestLineagesInDifferentStores(t *testing.T) {
 		choice, err := storesOf(a, b).Choose(t.Context(), c.Query)
 		expect.NoError(t, err)
 		highest, err := choice.Source(time.Now).HighestRevision(t.Context())
-		if choice.Backup.ID != c.want.ID || highest != old.Revision || err != nil {
-			t.Errorf("%s: %s, want %s; highest revision %d, error %v", name, choice.Backup.ID, c.want.ID, highest, err)
-		}
+		expect.ErrorIs(t, err, nil)
+		expect.Equal(t, name+": backup", choice.Backup.ID, c.want.ID)
+		expect.Equal(t, name+": highest revision", highest, old.Revision)
 	}
 
 	// The new lineage wins if it is dated a few minutes ahead. Far ahead, it is named.
@@ -114,7 +116,8 @@ func TestLineagesInDifferentStores(t *testing.T) {
 	// A host whose clock is behind still finds the backup, and does not rely on its date.
 	a.Now = func() time.Time { return time.Unix(0, 0) }
 	choice, err := storesOf(a).Choose(t.Context(), source.Query{Ref: source.Now})
-	if expect.NoError(t, err); choice.Backup.ID != old.ID || !choice.Until.IsZero() {
+	expect.NoError(t, err)
+	if choice.Backup.ID != old.ID || !choice.Until.IsZero() {
 		t.Errorf("%s until %s", choice.Backup.ID, choice.Until)
 	}
 }

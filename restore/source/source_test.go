@@ -100,8 +100,9 @@ func TestSources(t *testing.T) {
 			if input.Size != int64(len(content)) || !bytes.Equal(restored.Bytes(), content) {
 				t.Errorf("a restore gets %d bytes, want %d", restored.Len(), input.Size)
 			}
-			if src.Backup == nil && (done != input.Size || total != input.Size) {
-				t.Errorf("reported %d of %d bytes", done, total)
+			if src.Backup == nil {
+				expect.Equal(t, "bytes reported as done", done, input.Size)
+				expect.Equal(t, "bytes reported in total", total, input.Size)
 			}
 			ended, cancel := context.WithCancel(t.Context())
 			cancel()
@@ -128,8 +129,10 @@ func TestRecord(t *testing.T) {
 		}
 		found, err := catalog.Resolve(t.Context(), backup.ID, nil)
 		expect.NoError(t, err)
-		if last, err := catalog.LatestReport(t.Context(), found, report.Kind); err != nil || last == nil || last.Passed != (want == nil) {
-			t.Errorf("%s: the last report is %+v, %v", verdict, last, err)
+		last, err := catalog.LatestReport(t.Context(), found, report.Kind)
+		expect.NoError(t, err)
+		if last == nil || last.Passed != (want == nil) {
+			t.Errorf("%s: the last report is %+v, want one with Passed %t", verdict, last, want == nil)
 		}
 	}
 }

@@ -36,8 +36,12 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 		if d = findData(t.Context(), m.DataDir, walDir, d); d == nil {
 			t.Fatalf("%s: no data", when)
 		}
-		if d.Empty || d.Revision < last.Revision || isDamaged != (d.Damage != "") {
-			t.Errorf("%s: %+v", when, d)
+		expect.Equal(t, when+": is empty", d.Empty, false)
+		if d.Revision < last.Revision {
+			t.Errorf("%s: got revision %d, want at least %d", when, d.Revision, last.Revision)
+		}
+		if isDamaged != (d.Damage != "") {
+			t.Errorf("%s: got the damage %q, want damage: %t", when, d.Damage, isDamaged)
 		}
 	}
 
