@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/restore"
 )
 
-func TestAnAnswerOfAnyKindIsAnAPIServer(t *testing.T) {
+func TestAnyResponseCountsAsARunningAPIServer(t *testing.T) {
 	answer := func(code int) *httptest.Server {
 		return http2test.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
 	}
@@ -53,7 +53,7 @@ func TestAnAnswerOfAnyKindIsAnAPIServer(t *testing.T) {
 	}
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestClosedConnectionCountsAsAStoppedAPIServer(t *testing.T) {
 	refused := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	refused.Close()
 	if err := restore.CheckNotAnswering(t.Context(), "https://"+refused.Addr().String()); err != nil {
@@ -87,7 +87,7 @@ func TestSilentServerCountsAsRunning(t *testing.T) {
 	}
 }
 
-func TestAnAPIServerAtNoAddress(t *testing.T) {
+func TestInvalidAPIServerURLIsRefused(t *testing.T) {
 	for _, url := range []string{"https://a b", "127.0.0.1:6443", "localhost", "ftp://localhost"} {
 		if err := restore.CheckNotAnswering(t.Context(), url); !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), "--apiserver") {
 			t.Errorf("%s: error %v", url, err)

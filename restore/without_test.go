@@ -50,7 +50,7 @@ func TestLeftOutKeys(t *testing.T) {
 }
 
 // A key is not trusted as the name of a file.
-func TestLeftOutKeyThatIsNoFileName(t *testing.T) {
+func TestLeftOutKeyMustBeAValidFileName(t *testing.T) {
 	root := t.TempDir()
 	m := dbtest.New(t)
 	const key = "/registry/pods/../../../../../../escaped"

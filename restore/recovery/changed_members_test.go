@@ -165,7 +165,7 @@ func TestAJoinedHostIsFoundByTheRecord(t *testing.T) {
 	expect.Contains(t, v.describe(), "--gone m4")
 }
 
-func TestNodesThatTheBackupLacksOrThatAreSetUpGetTheirMarks(t *testing.T) {
+func TestNewAndRebuiltNodesAreMarkedAsControlPlane(t *testing.T) {
 	plan, err := replacedWorld().plan()
 	expect.NoError(t, err)
 	if got := hostsWith(plan, Mark); got != "m4" {

@@ -169,7 +169,7 @@ func TestAnEtcdThatDoesNotStartIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestAWaitEndsWithTheLogAndWithoutARestore(t *testing.T) {
+func TestTimeoutShowsEtcdLogAndDoesNotRestore(t *testing.T) {
 	m := &model{view: world("whole off"), frozen: true, during: func(*Step, *Host) error { return nil }}
 	_, err := m.recover(t.Context())
 	if got := fmt.Sprint(m.taken,

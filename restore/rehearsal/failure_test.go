@@ -176,7 +176,7 @@ func TestInterruptedRehearsal(t *testing.T) {
 }
 
 // The kernel kills the largest process when memory runs out. That says nothing about the snapshot, at any stage.
-func TestKilledMemberIsNoDamage(t *testing.T) {
+func TestKilledMemberIsNotReportedAsDamage(t *testing.T) {
 	good := newSnapshot(t, true)
 	s := newStage(t, 1)
 	s.options.OnCheck = func(c snapshot.Check) {

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/restore/runbook"
 )
 
-func TestBlocksStopAtAFailure(t *testing.T) {
+func TestCommandBlocksStopAtTheFirstFailure(t *testing.T) {
 	external := stacked()
 	external.Stacked, external.Etcd = false, runbook.Unit()
 	all := []runbook.Cluster{stacked(), pair(), external}

@@ -57,8 +57,8 @@ func pair() runbook.Cluster {
 	return c
 }
 
-// TestWholeRunbooks compares them with files: of a stacked control plane, of an etcd that systemd runs beside it, and of small clusters.
-func TestWholeRunbooks(t *testing.T) {
+// The files are of a stacked control plane, of an etcd that systemd runs beside it, and of small clusters.
+func TestRunbooksMatchGoldenFiles(t *testing.T) {
 	external := stacked()
 	external.Stacked, external.APIServers, external.Etcd = false, []string{"10.0.0.21", "10.0.0.22"}, runbook.Unit()
 	external.Store = external.Store[:2]

@@ -37,7 +37,7 @@ func (s slowStore) List(context.Context, string) iter.Seq2[storage.Object, error
 	return func(func(storage.Object, error) bool) { time.Sleep(s.delay) }
 }
 
-func TestASilentStoreIsGivenUpAndASlowOneIsNot(t *testing.T) {
+func TestUnresponsiveStoreIsAbandonedButSlowStoreIsAwaited(t *testing.T) {
 	for name, c := range map[string]struct {
 		first, second, limit, takes time.Duration
 		answers                     int

@@ -55,7 +55,7 @@ func TestAHostWithTwoNamesCountsOnce(t *testing.T) {
 	expect.Contains(t, v.Hosts[0].Aliases, "192.0.2.1", "198.51.100.1")
 }
 
-func TestAnotherRecoveryKeepsItsHost(t *testing.T) {
+func TestHostLockedByAnotherCommandIsRefused(t *testing.T) {
 	s := newSite(t)
 	s.nodes[1].holder = &remote.Holder{Operator: "bob", Since: noon.Add(-time.Minute), Command: "etcdha member add"}
 	expect.NoError(t, s.connect("192.0.2.1"))

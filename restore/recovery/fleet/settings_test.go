@@ -69,7 +69,7 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 	}
 }
 
-func TestATypedStoreIsSentWithoutTheLoginOfAnotherCluster(t *testing.T) {
+func TestStoreFromAFlagIsSentWithoutTheConfiguredLogin(t *testing.T) {
 	s := newSite(t)
 	s.Configured, s.Settings.Login = new(recovery.Configured), new(remote.Login)
 	expect.NoError(t, s.connect("192.0.2.1"))
@@ -86,7 +86,7 @@ func TestASalvageGetsAllStores(t *testing.T) {
 }
 
 // Each host has its own directory. That of cp1 was lost, and now has a backup of the empty cluster.
-func TestTheSuspicionOfAnotherHostCounts(t *testing.T) {
+func TestBackupThatAnotherHostSuspectsIsSkipped(t *testing.T) {
 	for isUnjudged, want := range map[bool]string{true: "old", false: "new"} { // with the old backups, somebody has accepted it
 		s := newSite(t)
 		empty, good := twoBackups()[0], twoBackups()[1]

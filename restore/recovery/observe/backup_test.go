@@ -57,7 +57,7 @@ func storeWithChanges(t *testing.T, dir string) (storage.Store, *snapshot.Manife
 	return store, b
 }
 
-func TestDoubtsAboutALogAreReported(t *testing.T) {
+func TestProblemsOfTheChangeLogAreReported(t *testing.T) {
 	dir := t.TempDir()
 	store, b := storeWithChanges(t, dir)
 	readLog := func() recovery.Log {

@@ -132,7 +132,7 @@ func equal[T any](t *testing.T, what string, got, want T) {
 	}
 }
 
-func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
+func TestSlowAPIServerIsAwaitedOnlyIfItsEtcdRuns(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
 	config, servers := m.cluster.Config(), []string{m.ClientURL}
@@ -150,7 +150,7 @@ func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
 	equal(t, "the probe ends before its deadline", errors.Is(end, context.Canceled), true)
 }
 
-func TestAnExternalEtcdIsSeenOrUnknown(t *testing.T) {
+func TestExternalEtcdIsDetectedOrReportedAsUnknown(t *testing.T) {
 	t.Parallel()
 	m, s := startMember(t), new(recovery.State)
 	m.put(kubeadmConfig, `{"data": {"ClusterConfiguration": "etcd: {external: {endpoints: [old]}}"}}`)

@@ -10,7 +10,7 @@ import (
 )
 
 // A capture stores a segment in each period until its cluster stops. Each takes 3 seconds to reach the store.
-func TestTheLogShowsWhetherAClusterLives(t *testing.T) {
+func TestChangeLogShowsWhetherAClusterIsRunning(t *testing.T) {
 	for name, c := range map[string]struct{ period, stops, clock, longest time.Duration }{
 		"it serves":           {10 * time.Second, time.Hour, 0, 15 * time.Second},
 		"it is idle":          {time.Minute, time.Hour, 0, 65 * time.Second},
