@@ -42,6 +42,7 @@ func TestFailedCopyLeavesNothing(t *testing.T) {
 	mustRestore(t, newSnapshot(t), first)
 	ended, end := context.WithCancel(t.Context())
 	end()
+
 	for _, test := range []struct {
 		name   string
 		ctx    context.Context
@@ -57,6 +58,7 @@ func TestFailedCopyLeavesNothing(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			o := memberOf(t, "m2", "10.0.0.2")
 			test.change(&o)
+
 			if err := restore.CopyMember(test.ctx, test.from, o); !errors.Is(err, test.kind) {
 				t.Errorf("error %v, want %v", err, test.kind)
 			}

@@ -148,13 +148,16 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 	if err != nil {
 		t.Fatalf("revision %d: %v", rev, err)
 	}
+
 	path := filepath.Join(t.TempDir(), "db")
 	must.Do(os.WriteFile(path, dbtest.Unseal(out.Bytes()), 0o600))
 	again := openLife(t, path, l.rng, time.Nanosecond)
 	defer again.Close()
+
 	if again.KV.Rev() != rev || report.CurrentRevision() != rev {
 		t.Errorf("the member is at revision %d, the report at %d, want %d", again.KV.Rev(), report.CurrentRevision(), rev)
 	}
+
 	got, now, then := again.answer(rev), l.answer(rev), l.answers[rev]
 	if got.content != now.content {
 		t.Errorf("revision %d has\n%s\nthe live member has\n%s", rev, got.content, now.content)
@@ -162,6 +165,7 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 	if then.content != "" && got.content != then.content {
 		t.Errorf("revision %d has\n%s\nthe live member had\n%s", rev, got.content, then.content)
 	}
+
 	for _, live := range []answer{now, then} {
 		if live.hash.CompactRevision != got.hash.CompactRevision || live.content == "" {
 			continue
@@ -171,6 +175,7 @@ func wantMoment(t *testing.T, l *life, snap []byte, rev int64) (compared int) {
 			t.Errorf("revision %d has hash %+v, the live member had %+v", rev, got.hash, live.hash)
 		}
 	}
+
 	for _, kv := range must.Get(again.KV.Range(context.Background(), []byte{0}, []byte{}, mvcc.RangeOptions{})).KVs {
 		if kv.Lease != 0 && again.Lessor.Lookup(lease.LeaseID(kv.Lease)) == nil {
 			t.Errorf("revision %d: %s will never expire", rev, kv.Key)

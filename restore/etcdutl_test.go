@@ -93,6 +93,7 @@ func wantSameFiles(t testing.TB, ours, theirs restore.Options) {
 			t.Errorf("%s is not etcdutl's", filepath.Base(file))
 		}
 	}
+
 	our := must.Get(snap.New(zap.NewNop(), snapDir(ours)).Load())
 	their := must.Get(snap.New(zap.NewNop(), snapDir(theirs)).Load())
 	// etcdutl writes several members in the order of a Go map.
@@ -117,6 +118,7 @@ func membersIn(data []byte) map[string]string {
 	}
 	var store struct{ Root *node }
 	must.Do(json.Unmarshal(data, &store))
+
 	values := make(map[string]string)
 	var walk func(*node)
 	walk = func(n *node) {
@@ -127,6 +129,7 @@ func membersIn(data []byte) map[string]string {
 			walk(child)
 		}
 	}
+
 	walk(store.Root)
 	return values
 }
@@ -173,6 +176,7 @@ func wantNewMember(t testing.TB, o restore.Options, r *restore.Result) {
 	if r.Report.Revision != 7 || r.Revision != 7+int64(o.BumpRevision) {
 		t.Errorf("revision %d after %d", r.Revision, r.Report.Revision)
 	}
+
 	members := pairs(filepath.Join(snapDir(o), "db"))["members"]
 	own := fmt.Sprintf("%016x = ", r.MemberID)
 	found := false
@@ -185,6 +189,7 @@ func wantNewMember(t testing.TB, o restore.Options, r *restore.Result) {
 	if !found {
 		t.Errorf("member %x is not in %q", r.MemberID, members)
 	}
+
 	file := must.Get(filepath.Glob(filepath.Join(walDir(o), "*.wal")))
 	if len(file) != 1 {
 		t.Errorf("WAL files %q", file)

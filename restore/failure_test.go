@@ -246,6 +246,7 @@ func TestDBWithoutDigest(t *testing.T) {
 	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "--skip-hash-check") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
+
 	tests := []struct {
 		name string
 		snap []byte
@@ -262,6 +263,7 @@ func TestDBWithoutDigest(t *testing.T) {
 			o := options(filepath.Join(root, "data"), oneMember)
 			o.SkipHashCheck = true
 			result, err := restore.Restore(t.Context(), input(test.snap), o)
+
 			switch {
 			case test.ok && (err != nil || result.Revision != 7):
 				t.Errorf("result %+v, error %v", result, err)

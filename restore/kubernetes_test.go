@@ -30,6 +30,7 @@ func TestAnyResponseCountsAsARunningAPIServer(t *testing.T) {
 	strict.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()}
 	strict.Config.ErrorLog = log.New(io.Discard, "", 0)
 	http2test.Start(strict)
+
 	for name, server := range map[string]*httptest.Server{
 		"ready":                      answer(http.StatusOK),
 		"not ready, as without etcd": answer(http.StatusInternalServerError),
@@ -42,6 +43,7 @@ func TestAnyResponseCountsAsARunningAPIServer(t *testing.T) {
 			defer server.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // enough for a handshake
 			defer cancel()
+
 			err := restore.CheckNotAnswering(ctx, server.URL+"/")
 			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot restore while a kube-apiserver answers at "+server.URL+"/" {
 				t.Errorf("error %v", err)
@@ -59,6 +61,7 @@ func TestClosedConnectionCountsAsAStoppedAPIServer(t *testing.T) {
 	if err := restore.CheckNotAnswering(t.Context(), "https://"+refused.Addr().String()); err != nil {
 		t.Errorf("without a listener: %v", err)
 	}
+
 	// A load balancer without servers accepts connections and closes them.
 	balancer := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	defer balancer.Close()
@@ -71,6 +74,7 @@ func TestClosedConnectionCountsAsAStoppedAPIServer(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
+
 	if err := restore.CheckNotAnswering(t.Context(), "https://"+balancer.Addr().String()); err != nil {
 		t.Errorf("a load balancer without servers: %v", err)
 	}

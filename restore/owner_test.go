@@ -20,6 +20,7 @@ func TestOwnersByNameAndNumber(t *testing.T) {
 	me := must.Get(user.Current())
 	group := must.Get(user.LookupGroupId(me.Gid))
 	uid, gid := must.Get(strconv.Atoi(me.Uid)), must.Get(strconv.Atoi(me.Gid))
+
 	tests := []struct {
 		owner string
 		want  restore.Owner
@@ -38,6 +39,7 @@ func TestOwnersByNameAndNumber(t *testing.T) {
 			t.Errorf("%s: %+v, error %v, want %+v", test.owner, got, err, test.want)
 		}
 	}
+
 	for owner, text := range map[string]string{
 		"":                              "--owner: ",
 		":":                             "--owner: ",

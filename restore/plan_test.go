@@ -93,6 +93,7 @@ func TestTheSameRestoreOnEachHostMakesOneCluster(t *testing.T) {
 		}
 		return mustRestore(t, snap, o)
 	}
+
 	first := result(snap, "m1", nil)
 	for name, other := range map[string]*restore.Result{
 		"the next host": result(snap, "m2", nil),
@@ -107,6 +108,7 @@ func TestTheSameRestoreOnEachHostMakesOneCluster(t *testing.T) {
 			t.Errorf("%s: cluster %x with token %s, the first is %x with %s", name, other.ClusterID, other.Token, first.ClusterID, first.Token)
 		}
 	}
+
 	seen := map[string]string{first.Token: "the first"}
 	for name, other := range map[string]*restore.Result{
 		"another snapshot":   result(newSnapshotOf(t, "other"), "m1", nil),
@@ -129,11 +131,13 @@ func TestTokens(t *testing.T) {
 	token := func(digest, id string) string {
 		return must.Get(restore.NewToken(digest, id, strings.NewReader("")))
 	}
+
 	same := token("d1", "friday")
 	expect.Equal(t, "token for the same backup and restore id", token("d1", "friday"), same)
 	if !strings.HasPrefix(same, "etcdha-") || len(same) != len("etcdha-")+16 {
 		t.Errorf("got the token %s, want etcdha- and 16 characters", same)
 	}
+
 	for name, other := range map[string]string{
 		"another backup": token("d2", "friday"), "another restore id": token("d1", "monday"),
 		"the same letters, parted otherwise": token("d1f", "riday"),
@@ -142,6 +146,7 @@ func TestTokens(t *testing.T) {
 			t.Errorf("%s: the same token", name)
 		}
 	}
+
 	random := bytes.NewReader([]byte("0123456789abcdef"))
 	first, second := must.Get(restore.NewToken("d1", "", random)), must.Get(restore.NewToken("d1", "", random))
 	if first != "etcdha-3031323334353637" || second != "etcdha-3839616263646566" {
@@ -209,6 +214,7 @@ func TestDefaultDataDir(t *testing.T) {
 	if err != nil || len(flags) != 3 {
 		t.Fatalf("%q, error %v", flags, err)
 	}
+
 	here := must.Get(os.Getwd())
 	for i, name := range []string{"m1.etcd", "m2.etcd", "m3.etcd"} { // absolute, for unit files
 		want := "--data-dir=" + filepath.Join(here, name)
@@ -216,12 +222,14 @@ func TestDefaultDataDir(t *testing.T) {
 			t.Errorf("%q, want %s", flags[i], want)
 		}
 	}
+
 	o.DataDir = "m1.etcd" // the default, given as an option
 	if spelled, err := restore.StartFlags(o); err != nil {
 		t.Errorf("%q, want %q, error %v", spelled, flags, err)
 	} else if diff := cmp.Diff(flags, spelled); diff != "" {
 		t.Errorf("flags (-want +got):\n%s", diff)
 	}
+
 	o.DataDir = ""
 	t.Chdir(t.TempDir())
 	mustRestore(t, newSnapshot(t), o)

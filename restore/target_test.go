@@ -217,9 +217,11 @@ func TestLeftoversAreRemoved(t *testing.T) {
 		defer f.Close()
 		must.Do(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 	}
+
 	o := options(filepath.Join(root, "data"), oneMember)
 	o.WALDir = filepath.Join(root, "disk", "wal")
 	mustRestore(t, newSnapshot(t), o)
+
 	left := strings.Join(names(root), "\n")
 	if strings.Contains(left, "DEAD") {
 		t.Errorf("left over:\n%s", left)
@@ -242,10 +244,12 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		mustRestore(t, snap, o) // runs completely during the other one
 		return input(snap).Write(ctx, w)
 	}
+
 	_, err := restore.Restore(t.Context(), outer, o)
 	if err == nil || !strings.Contains(err.Error(), "move the WAL to ") {
 		t.Errorf("error %v", err)
 	}
+
 	want := append([]string{".", "data", "data/wal", "data/wal/0000000000000000-0000000000000000.wal"},
 		"data/member", "data/member/snap", "data/member/snap/0000000000000001-0000000000000001.snap", "data/member/snap/db")
 	slices.Sort(want)

@@ -29,15 +29,18 @@ func without(keys ...string) restore.Selection {
 func TestLeftOutKeys(t *testing.T) {
 	o := options(filepath.Join(t.TempDir(), "data"), oneMember)
 	o.Moment, o.Without = atRevision(6), without("/registry/pods/a", "/registry/pods/c")
+
 	result := mustRestore(t, newSnapshot(t), o)
 	if result.Report.Revision != 7 || result.Report.TotalKeys != 1 {
 		t.Errorf("revision %d, %d keys", result.Report.Revision, result.Report.TotalKeys)
 	}
+
 	for name, want := range map[string]string{"a": "two", "c": "first"} {
 		if got := must.Get(os.ReadFile(filepath.Join(restore.LeftOut(o.DataDir), "registry/pods", name))); string(got) != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}
+
 	db := must.Get(os.ReadFile(filepath.Join(o.DataDir, "member/snap/db")))
 	var left []string
 	must.Do(must.Get(dbfile.Open(bytes.NewReader(db), int64(len(db)))).ForEachLive(t.Context(), func(r dbfile.Record) error {

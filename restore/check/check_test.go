@@ -102,6 +102,7 @@ func TestNumbersAreJudgedAtTheirLimits(t *testing.T) {
 	plain := Snapshot{revision: 1000, keys: 500}
 	kubernetes := Snapshot{revision: 1000, keys: 500, Kubernetes: true}
 	restoredBefore := Snapshot{revision: 1000, highest: bumped + 1, keys: 500, Kubernetes: true}
+
 	for _, c := range []struct {
 		name           string
 		snapshot       Snapshot

@@ -16,6 +16,7 @@ func TestOwnersAreFoundByName(t *testing.T) {
 	files, err := kept.All()
 	expect.NoError(t, err)
 	f, dir := files[0], files[0].Directories["/etc"]
+
 	for _, c := range []struct {
 		user, group string
 		uid, gid    int
@@ -30,6 +31,7 @@ func TestOwnersAreFoundByName(t *testing.T) {
 		var log strings.Builder
 		p := placer{log: slog.New(slog.NewTextHandler(&log, nil))}
 		uid, gid := p.owner("/key", snapshot.HostDirectory{UID: 4001, GID: 4002, User: c.user, Group: c.group})
+
 		what := fmt.Sprintf("user %q, group %q: ", c.user, c.group)
 		expect.Equal(t, what+"uid", uid, c.uid)
 		expect.Equal(t, what+"gid", gid, c.gid)

@@ -14,6 +14,7 @@ func TestPlanComparesKeys(t *testing.T) {
 	kept := kubernetes.KeyUse{Name: name, Objects: 2, Fingerprints: []string{"1"}, File: "/old.yaml"}
 	unkept := kubernetes.KeyUse{Name: name, Objects: 2, Unread: 2}
 	same, other, rotated := kubernetes.Keyring{name: {"2", "1"}}, kubernetes.Keyring{name: {"2"}}, kubernetes.Keyring{"aescbc:k2": {"2"}}
+
 	for story, c := range map[string]struct {
 		hosts    string
 		goesBack bool
@@ -39,6 +40,7 @@ func TestPlanComparesKeys(t *testing.T) {
 		if c.goesBack {
 			v.Rollback, _, _ = v.observed().BeginRollback(Rollback{At: "noon"}, installed)
 		}
+
 		got := v.describe()
 		if plan, err := v.plan(); err == nil {
 			got += fmt.Sprint("warned: ", errors.Join(v.MissingKeys(plan)...))

@@ -105,10 +105,12 @@ func (m *model) checkRollback(ctx context.Context, wanted Rollback, random *rand
 		}
 		return m.view.checkStep(step, on, 500)
 	}
+
 	v, err := m.goBack(ctx, wanted)
 	for errors.Is(err, context.Canceled) {
 		v, err = m.goBack(ctx, wanted)
 	}
+
 	switch {
 	case before.mode == modeSalvage && errors.Is(err, fail.ErrUnsafe) && len(m.taken) == 0:
 		return nil
@@ -119,6 +121,7 @@ func (m *model) checkRollback(ctx context.Context, wanted Rollback, random *rand
 	case before.mode != modeRestore && v.RolledBack().Saved.Revision != before.state.Revision:
 		return errors.New("the backup lacks the present")
 	}
+
 	if _, err := m.goBack(ctx, wanted); !errors.Is(err, fail.ErrUnsafe) {
 		return errors.New("the same line was not refused")
 	}

@@ -185,12 +185,14 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 	if _, err := m.recover(t.Context()); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
+
 	clear(failures)
 	m.view.Hosts[0].Service = ServiceMissing
 	v, err := m.recover(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if v.Services().AreComplete() {
 		t.Error("the missing service is not reported")
 	}

@@ -28,11 +28,13 @@ func world(description string) *View {
 		cluster.Members, b.Members = append(cluster.Members, member(i+1)), append(b.Members, member(i+1).Name)
 	}
 	b.Content = &Content{State: cluster, HostKeys: "ca,etcd-ca,front-proxy-ca,service-accounts"}
+
 	v := &View{Backup: b, Options: Options{LoseAfter: installed}}
 	for i, words := range hosts {
 		v.Hosts = append(v.Hosts, newHost(member(i+1), cluster, strings.Fields(words)))
 		v.Hosts[i].Backup = b
 	}
+
 	cluster.Revision = 600
 	if running := v.where(func(h *Host) bool { return h.Etcd.Runs && h.hasSoundData(&cluster) }); 2*len(running) > len(hosts) {
 		for _, h := range running {
@@ -55,6 +57,7 @@ func newHost(m dbfile.Member, s State, words []string) *Host {
 	if is("expired") {
 		h.Certificates = []Certificate{{Expired: true, OfKubelet: true}}
 	}
+
 	switch {
 	case is("empty"):
 		return h
@@ -67,6 +70,7 @@ func newHost(m dbfile.Member, s State, words []string) *Host {
 	default:
 		s.Revision = 600
 	}
+
 	s.Member = m.ID
 	h.Etcd.Data = &Data{State: s, Last: salvage.Position{Term: 2, Index: uint64(s.Revision)}}
 	if is("damaged") {

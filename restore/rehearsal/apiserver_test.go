@@ -28,8 +28,10 @@ func serveAnswers(file string, flags []string) {
 		name, value, _ := strings.Cut(flag, "=")
 		values[name] = value
 	}
+
 	var answers map[string]json.RawMessage
 	must.Do(json.Unmarshal(must.Get(os.ReadFile(file)), &answers))
+
 	pair := must.Get(tls.LoadX509KeyPair(values["--tls-cert-file"], values["--tls-private-key-file"]))
 	l := must.Get(net.Listen("tcp", values["--bind-address"]+":"+values["--secure-port"]))
 	l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}})
@@ -68,6 +70,7 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 	rounds.FullOnly(t)
 	const pods = podCount - 2 // two are deleted
 	snap := same(t, newSnapshot(t, true))
+
 	t.Run("all", func(t *testing.T) {
 		s := newStage(t, 1)
 		s.serves(answers(pods, 1))
@@ -80,6 +83,7 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("one is missing", func(t *testing.T) {
 		s := newStage(t, 1)
 		s.serves(answers(pods-1, 1))
@@ -88,6 +92,7 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 			t.Errorf("detail %q", detail)
 		}
 	})
+
 	without := answers(pods, 1)
 	delete(without, "/apis/coordination.k8s.io")
 	t.Run("a type that it does not know", func(t *testing.T) {
@@ -101,6 +106,7 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 			t.Errorf("got the detail %q, want it to end with %q", last.Detail, want)
 		}
 	})
+
 	t.Run("a type whose definition is there", func(t *testing.T) {
 		s := newStage(t, 1)
 		without["/apis/apiextensions.k8s.io/v1/customresourcedefinitions/leases.coordination.k8s.io"] = struct{}{}

@@ -138,6 +138,7 @@ func (s *stage) mustFailAt(snap rehearsal.Snapshot, name string) (detail, log st
 	if err != nil || len(checks) == 0 {
 		s.Fatalf("error %v, checks %+v", err, checks)
 	}
+
 	last := checks[len(checks)-1]
 	if last.Name != name || last.Verdict != snapshot.Mismatch {
 		s.Fatalf("checks %+v, should have failed at %s", checks, name)
@@ -147,6 +148,7 @@ func (s *stage) mustFailAt(snap rehearsal.Snapshot, name string) (detail, log st
 			s.Errorf("%+v came before", c)
 		}
 	}
+
 	if len(logs) == 0 {
 		return last.Detail, ""
 	}

@@ -93,6 +93,7 @@ func TestInheritedState(t *testing.T) {
 			tx.UnsafeCreateBucket(bucket)
 		}
 	}
+
 	tests := []struct {
 		name   string
 		snap   rehearsal.Snapshot
@@ -123,6 +124,7 @@ func TestInheritedState(t *testing.T) {
 			"leases": "1 present, 1 expired as expected",
 		}},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -130,6 +132,7 @@ func TestInheritedState(t *testing.T) {
 			var readings atomic.Int64 // a second passes between two readings of the clock, however fast the member starts
 			s.options.Now = func() time.Time { return time.Now().Add(time.Duration(readings.Add(1)) * time.Second) }
 			_, s.options.Kubernetes = test.stages["bumped content"]
+
 			checks := s.mustPass(test.snap)
 			for name, want := range test.stages {
 				if got := detail(t, checks, name); !strings.HasPrefix(got, want) {
@@ -156,6 +159,7 @@ func TestKeepCluster(t *testing.T) {
 	s := newStage(t, 1)
 	s.options.Kubernetes = true
 	kept := 0
+
 	s.options.Keep = func(ctx context.Context, c *throwaway.Cluster) error {
 		kept++
 		if diff := cmp.Diff(allStages, stageNames(s.seen)); diff != "" {
@@ -164,12 +168,14 @@ func TestKeepCluster(t *testing.T) {
 		if alive := s.processes(); len(alive) != 1 || len(c.Members) != 1 {
 			t.Errorf("processes %v of members %v", alive, c.Members)
 		}
+
 		client := must.Get(c.Config().Dial(c.Members[0].ClientURL))
 		defer client.Close()
 		got, err := client.Get(ctx, "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err != nil || got.Count != podCount-2 {
 			t.Errorf("%v, error %v", got, err)
 		}
+
 		if !strings.HasPrefix(c.Members[0].ClientURL, "https://127.0.0.1:") || !strings.HasPrefix(c.Dir, s.options.Dir) {
 			t.Errorf("member at %s in %s", c.Members[0].ClientURL, c.Dir)
 		}
@@ -178,6 +184,7 @@ func TestKeepCluster(t *testing.T) {
 		}
 		return errors.New("seen enough")
 	}
+
 	_, _, err := s.run(same(t, good))
 	expect.Equal(t, "error", fmt.Sprint(err), "seen enough")
 	expect.Equal(t, "times that the cluster was kept", kept, 1)
@@ -189,6 +196,7 @@ func TestARehearsalThatCannotBegin(t *testing.T) {
 	huge.Size = 1 << 59
 	manyKeys := same(t, good)
 	manyKeys.Report.TotalKeys = 1 << 40
+
 	tests := []struct {
 		name    string
 		members int
@@ -202,10 +210,12 @@ func TestARehearsalThatCannotBegin(t *testing.T) {
 		{"no room", 3, huge, nil, "no room in ", "a spool directory with more room"},
 		{"no memory for the index", 1, manyKeys, fail.ErrUnsafe, "not enough memory for a rehearsal", "a host with more memory"},
 	}
+
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			s := newStage(t, test.members)
 			checks, _, err := s.run(test.snap)
+
 			if err == nil {
 				t.Fatalf("got no error, want %q", test.text)
 			}
@@ -238,10 +248,12 @@ func TestSpaceForKeptCluster(t *testing.T) {
 		return must.Get(strconv.ParseInt(match[1], 10, 64)) - 1 // the message rounds up
 	}
 	keep := func(context.Context, *throwaway.Cluster) error { return nil }
+
 	one := need(1, false, nil)
 	if one < huge.Size>>20 {
 		t.Errorf("%d MiB for a db of %d MiB", one, huge.Size>>20)
 	}
+
 	for name, got := range map[string]int64{
 		"of three members": need(3, false, nil) / 3, "bumped, one after the other": need(1, true, nil),
 		"kept": need(1, false, keep), "kept beside the bumped one": need(1, true, keep) / 2,
@@ -259,6 +271,7 @@ func TestLeftoversOfKilledRehearsalsAreRemoved(t *testing.T) {
 	s := newStage(t, 1)
 	var log bytes.Buffer
 	s.options.Log = textLog(&log)
+
 	parent := t.TempDir()
 	s.options.Dir = filepath.Join(parent, "dir")
 	dead, living := filepath.Join(s.options.Dir, "etcdha-throwaway-1"), filepath.Join(s.options.Dir, "etcdha-throwaway-2")
@@ -268,12 +281,14 @@ func TestLeftoversOfKilledRehearsalsAreRemoved(t *testing.T) {
 	}
 	f := must.Get(os.OpenFile(filepath.Join(living, "lock"), os.O_RDWR, 0))
 	must.Do(unix.Flock(int(f.Fd()), unix.LOCK_EX))
+
 	flipped := bytes.Clone(good)
 	flipped[5000] ^= 1
 	checks, _, err := rehearsal.Run(t.Context(), verified(t, flipped, good, good), s.options) // ends early
 	if err != nil || checks.Err() == nil {
 		t.Errorf("checks %+v, error %v", checks, err)
 	}
+
 	if _, err := os.Stat(dead); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s is left: %v", dead, err)
 	}

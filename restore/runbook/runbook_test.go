@@ -65,17 +65,20 @@ func TestRunbooksMatchGoldenFiles(t *testing.T) {
 	alone := stacked()
 	alone.Members, alone.APIServers, alone.Kubernetes, alone.Backup = alone.Members[:1], nil, false, nil
 	alone.Members[0].Name = "m_1 | `id`"
+
 	for name, c := range map[string]runbook.Cluster{"stacked": stacked(), "external": external, "alone": alone, "pair": pair()} {
 		var got bytes.Buffer
 		if err := c.Write(&got); err != nil {
 			t.Fatal(err)
 		}
+
 		file := filepath.Join("testdata", name+".md")
 		if *update {
 			if err := os.WriteFile(file, got.Bytes(), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		want, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

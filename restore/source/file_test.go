@@ -18,6 +18,7 @@ func TestFinder(t *testing.T) {
 			}
 		}
 	}
+
 	var f prefixScanner
 	for i := range len(without) {
 		_, _ = f.Write([]byte(without[i : i+1]))

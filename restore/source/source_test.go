@@ -120,6 +120,7 @@ func TestRecord(t *testing.T) {
 	plain, err := source.FromFile(file, noIdentities, time.Now)
 	expect.NoError(t, err)
 	stored := source.FromBackup(catalog, backup, time.Now)
+
 	for verdict, want := range map[snapshot.Verdict]error{snapshot.Match: nil, snapshot.Mismatch: fail.ErrVerification} {
 		report := snapshot.Report{Kind: snapshot.ReportVerification, Time: time.Now(), Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: verdict}}}
 		for _, src := range []*source.Source{plain, stored} {
@@ -127,6 +128,7 @@ func TestRecord(t *testing.T) {
 				t.Errorf("%s, %s: %v", src.Name, verdict, err)
 			}
 		}
+
 		found, err := catalog.Resolve(t.Context(), backup.ID, nil)
 		expect.NoError(t, err)
 		last, err := catalog.LatestReport(t.Context(), found, report.Kind)

@@ -25,6 +25,7 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 	const member, elsewhere = "//192.0.2.1:2379", "//192.0.2.9:2379"
 	allLost := map[int]func(*node){0: loseData, 1: loseData, 2: loseData}
 	all := []string{"cp1", "cp2", "cp3"}
+
 	for name, c := range map[string]struct {
 		endpoint string
 		changes  map[int]func(*node) // by the index of the node
@@ -56,8 +57,10 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 				change(n)
 			}
 		}
+
 		expect.NoError(t, s.connect("192.0.2.1", "192.0.2.2", "192.0.2.3"))
 		v := s.observe()
+
 		for i, n := range s.nodes {
 			isOwn := slices.Contains(c.want, n.Name)
 			equal(t, name+": "+n.Name+" has read the stores once", len(s.ran(n, "+store")) == 1, isOwn)

@@ -93,6 +93,7 @@ func newSite(t *testing.T) *site {
 		}}
 		s.nodes = append(s.nodes, n)
 	}
+
 	s.Fleet = &Fleet{
 		Session: &remote.Session{
 			Holder: remote.Holder{Operator: "ann", Since: noon}, IsHere: func(context.Context, string) bool { return false },
@@ -110,15 +111,18 @@ func (s *site) connect(named ...string) error {
 	expect.NoError(s.t, err)
 	dir := s.t.TempDir()
 	expect.NoError(s.t, os.Symlink(self, filepath.Join(dir, "ssh")))
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	expect.NoError(s.t, err)
 	s.t.Cleanup(func() {
 		s.Close()
 		listener.Close()
 	})
+
 	s.t.Setenv("PATH", dir)
 	s.t.Setenv(siteVariable, listener.Addr().String())
 	s.t.Setenv("GORACE", "atexit_sleep_ms=0")
+
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go s.serve(conn)
@@ -189,6 +193,7 @@ func (s *session) Lock(self remote.Holder, others *[]remote.Holder) error {
 func (s *session) Run(r remote.Request, result *remote.Result) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	command, query, isLook := strings.Cut(strings.Join(r.Commands[0].Args, " "), " --query=")
 	hasStore := len(r.Settings.Backups.Stores) > 0
 	for _, store := range r.Settings.Backups.Stores {
@@ -198,12 +203,14 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 		command += " +login"
 	}
 	s.commands = append(s.commands, command)
+
 	for prefix, answer := range s.answers {
 		if strings.HasPrefix(command, prefix) {
 			*result = answer
 			return nil
 		}
 	}
+
 	if command == "etcdha member step look" {
 		report, err := json.Marshal(provision.Report{Name: s.Name, Addresses: s.Addresses})
 		result.Stdout = string(report)
@@ -212,11 +219,13 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 	if !isLook {
 		return nil
 	}
+
 	var q recovery.Query
 	queryErr := json.Unmarshal([]byte(query), &q)
 	if q.After == recovery.Restore {
 		s.commands = append(s.commands, "trust the data")
 	}
+
 	h := s.Host
 	for _, b := range slices.Backward(s.backups) {
 		if hasStore && !slices.Contains(q.Damaged, recovery.Copy{ID: b.ID}) {

@@ -110,9 +110,11 @@ func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 		"etcdha restore salvage": {Stdout: `{"verdict": "complete", "unverified": 7, "snapshot": {"certainRevision": 104}}`},
 		inspectLine:              sound,
 	}
+
 	expect.NoError(t, s.connect("192.0.2.1"))
 	s.observe()
 	v := s.observe()
+
 	expect.Contains(t, v.Diagnosis(), "a salvage recovers every acknowledged write from cp2, cp1, cp3. 7 values could not be compared")
 	equal(t, "revision", v.Salvage.Revision, 104)
 	equal(t, "keys", v.Salvage.Content.Keys, 42)
@@ -124,6 +126,7 @@ func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 		inspectLine + "/workspace/salvaged.db",
 		"empty /workspace/copies",
 	})
+
 	s.with(func() {
 		for i, name := range []string{"cp2", "cp1", "cp3"} {
 			equal(t, "copy", cp2.files[fmt.Sprintf("/workspace/copies/%d/member/snap/db", i)], "db of "+name)

@@ -80,11 +80,13 @@ func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
 	m := startMember(t)
 	m.put(dbfile.KubeSystem, kubeSystem)
 	equal(t, "data in use", readRestoredData(t.Context(), m.DataDir, ""), nil)
+
 	stream, err := m.client.SnapshotWithVersion(t.Context())
 	expect.NoError(t, err)
 	defer stream.Snapshot.Close()
 	data, err := io.ReadAll(stream.Snapshot)
 	expect.NoError(t, err)
+
 	for _, walDir := range []string{"", filepath.Join(t.TempDir(), "wal")} {
 		dir := t.TempDir()
 		_, err = restore.Restore(t.Context(), restore.FileInput(bytes.NewReader(data), int64(len(data))), restore.Options{
@@ -92,11 +94,13 @@ func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
 			BumpRevision: restore.KubernetesBump, MarkCompacted: true, NoSync: true,
 		})
 		expect.NoError(t, err)
+
 		d := readRestoredData(t.Context(), dir, walDir)
 		equal(t, "restored data", d, findData(t.Context(), dir, walDir, nil))
 		if findData(t.Context(), dir, walDir, d) != d {
 			t.Error("they were judged again")
 		}
+
 		expect.NoError(t, os.Truncate(datadir.In(dir).DB, 100))
 		equal(t, "unreadable data", readRestoredData(t.Context(), dir, walDir), nil)
 	}
