@@ -37,7 +37,7 @@ func (t *tools) measureFreePages(ctx context.Context, w io.Writer) (err error) {
 	defer t.gateway.close()
 
 	// The overwrites leave about 60 % of the pages free. Both dbs have about the same size.
-	used := shape{keys: t.o.usual.keys * 2 / 5, overwrites: t.o.usual.keys * 7 / 10, valueSize: t.o.usual.valueSize}
+	used := shape{keys: t.o.usual.keys * 34 / 100, overwrites: t.o.usual.keys * 77 / 100, valueSize: t.o.usual.valueSize}
 
 	var results []freePagesResult
 	for _, s := range []shape{used, t.o.usual} {
