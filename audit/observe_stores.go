@@ -3,17 +3,15 @@ package audit
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/procfs"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -49,7 +47,9 @@ func (o *observation) observeStores(ctx context.Context, options Options) error 
 			seen.Read = o.at
 			seen.directory = kinds.IsDirectory(s.URL)
 			if seen.directory {
-				seen.mounted, seen.volume = mountKind(strings.TrimPrefix(s.URL, "file://"))
+				kind := mountpoint.KindOf(strings.TrimPrefix(s.URL, "file://"))
+				seen.mounted = kind == mountpoint.Shared
+				seen.volume = kind == mountpoint.Volume
 			}
 			all[i] = seen
 		})
@@ -63,31 +63,6 @@ func (o *observation) observeStores(ctx context.Context, options Options) error 
 		}
 	}
 	return nil
-}
-
-// remoteTypes lists the types of network file systems.
-var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "9p", "lustre", "fuse.glusterfs", "fuse.sshfs", "fuse.s3fs"}
-
-// mountKind reports whether dir is on a network file system, or else on a separate local volume. It does not access the
-// directory, which could hang on a dead mount.
-func mountKind(dir string) (remote, volume bool) {
-	dir, err := filepath.Abs(dir)
-	mounts, mountsErr := procfs.GetMounts()
-	if err != nil || mountsErr != nil { // mounts can be listed only on Linux
-		return false, false
-	}
-
-	// Find the deepest mount that contains dir. If a mount point is used twice, the last mount wins.
-	var at procfs.MountInfo
-	for _, m := range mounts {
-		containsDir := m.MountPoint == "/" || dir == m.MountPoint || strings.HasPrefix(dir, m.MountPoint+"/")
-		if containsDir && len(m.MountPoint) >= len(at.MountPoint) {
-			at = *m
-		}
-	}
-
-	remote = slices.Contains(remoteTypes, at.FSType)
-	return remote, !remote && at.MountPoint != "/"
 }
 
 // storeContents is the result of reading one store.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -73,7 +74,9 @@ func (w *Worker) observeStoreDisk(ctx context.Context, s *configuredStore) statu
 	disk, _ := callStore(ctx, store, func(context.Context, *call) (status.Disk, error) {
 		d, err := diskspace.Of(place.Path)
 		disk := diskStatus(d)
-		disk.IsShared = mountpoint.IsShared(place.Path)
+		if dir, err := filepath.EvalSymlinks(place.Path); err == nil {
+			disk.IsShared = mountpoint.KindOf(dir) == mountpoint.Shared
+		}
 		return disk, err
 	})
 	return disk

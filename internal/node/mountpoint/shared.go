@@ -3,24 +3,42 @@ package mountpoint
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
-// sharedTypes are the file systems that several hosts can mount. FUSE, which mostly serves the same purpose, has a type for each driver.
-var sharedTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "9p", "virtiofs", "gfs2", "ocfs2", "lustre", "gpfs"}
+// Kind is the kind of file system that holds a directory.
+type Kind int
 
-// IsShared reports whether dir is known to be on a network or cluster file system. It blocks if that file system hangs.
-func IsShared(dir string) bool {
-	dir, err := filepath.EvalSymlinks(dir)
-	if err != nil || !filepath.IsAbs(dir) {
-		return false
-	}
+// The kinds of file system.
+const (
+	Root   Kind = iota // the root file system, or an unknown one
+	Volume             // another local file system
+	Shared             // a network or cluster file system
+)
 
-	mounts, _ := readTable() // without a table, the type is unknown
-	return mounts.isShared(dir)
+// sharedTypes are the file systems that several hosts can mount.
+var sharedTypes = []string{
+	"nfs", "nfs4", "cifs", "smb3", "ceph", "9p", "gfs2", "ocfs2", "lustre", "gpfs", "fuse.glusterfs", "fuse.sshfs", "fuse.s3fs",
 }
 
-func (t table) isShared(dir string) bool {
-	m := t.visible(dir)
-	return m != nil && (slices.Contains(sharedTypes, m.FSType) || strings.HasPrefix(m.FSType, "fuse."))
+// KindOf returns the kind of file system that holds dir. It follows no symbolic links, because access to a dead mount could hang.
+func KindOf(dir string) Kind {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return Root
+	}
+
+	mounts, _ := readTable() // without a table, the kind is unknown
+	return mounts.kindOf(dir)
+}
+
+func (t table) kindOf(dir string) Kind {
+	switch m := t.visible(dir); {
+	case m == nil:
+		return Root
+	case slices.Contains(sharedTypes, m.FSType):
+		return Shared
+	case m.Mountpoint != "/":
+		return Volume
+	}
+	return Root
 }

@@ -2,7 +2,7 @@ package mountpoint
 
 import "testing"
 
-func TestWhichDirectoriesAreShared(t *testing.T) {
+func TestKindOfADirectory(t *testing.T) {
 	mounts := table{
 		{ID: 1, Mountpoint: "/", FSType: "ext4"},
 		{ID: 2, Parent: 1, Mountpoint: "/mnt/nfs", FSType: "nfs4"},
@@ -10,11 +10,11 @@ func TestWhichDirectoriesAreShared(t *testing.T) {
 		{ID: 4, Parent: 1, Mountpoint: "/mnt/gluster", FSType: "fuse.glusterfs"},
 	}
 
-	for dir, want := range map[string]bool{
-		"/var/backups": false, "/mnt/nfs/etcd": true, "/mnt/nfs/disk/etcd": false, "/mnt/gluster": true, "/mnt/nfs2": false,
+	for dir, want := range map[string]Kind{
+		"/var/backups": Root, "/mnt/nfs/etcd": Shared, "/mnt/nfs/disk/etcd": Volume, "/mnt/gluster": Shared, "/mnt/nfs2": Root,
 	} {
-		if got := mounts.isShared(dir); got != want {
-			t.Errorf("%s: got %t, want %t", dir, got, want)
+		if got := mounts.kindOf(dir); got != want {
+			t.Errorf("%s: got the kind %d, want %d", dir, got, want)
 		}
 	}
 }
