@@ -39,8 +39,8 @@ type Verdict struct {
 	// Causes groups the problems by their root cause, for display.
 	Causes []Cause
 
-	// Keeper is set if all stores are local directories, and another host has the newest backups. It is the name of that host, on
-	// whose report the verdict relies.
+	// Keeper is set if another host has the newest backups in its own directory, and this host reads no other store. It is the name of
+	// that host, on whose report the verdict relies.
 	Keeper string
 }
 
@@ -85,16 +85,16 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	j.checkDaemonConfigs()
 	j.checkDaemonKeys()
 
+	first := len(j.reasons)
 	if j.keeper != nil {
-		j.Cluster = c.withoutDirectoriesOf(j.keeper)
+		j.leaveStoresToKeeper()
 	}
 	j.checkContents()
-	j.checkKeeper()
-
 	j.checkQuotas()
 	j.checkCertificates()
 	j.checkActiveDaemon()
 	j.checkJobs()
+	j.checkKeeper(j.reasons[first:])
 	j.checkDaemons()
 
 	causes := j.causes()

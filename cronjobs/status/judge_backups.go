@@ -264,16 +264,11 @@ func (j *judgement) checkStores() {
 	for i := range j.Stores {
 		s := &j.Stores[i]
 		switch {
-		case s.Err != "" && s.Read.IsZero():
-			j.addWithError(j.neverReadLevel(), lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
-			j.setTopic(finding.StoreDown, s.Name)
-			continue // the store's backups are unknown
-		case s.Err != "" && !s.InSight(j.now):
-			j.addWithError(Danger, lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
-			j.setTopic(finding.StoreDown, s.Name)
 		case s.Err != "":
-			j.addWithError(Warning, lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
-			j.setTopic(finding.StoreDown, s.Name)
+			j.addUnreadable(s)
+			if s.Read.IsZero() {
+				continue // the store's backups are unknown
+			}
 		case s.Read.IsZero() && j.anyStoreWasRead():
 			j.add(j.neverReadLevel(), daemonLogHint, "store %s has not been read yet", s.Name)
 			j.setNotYet()
@@ -295,6 +290,20 @@ func (j *judgement) checkStores() {
 			j.setTopic(finding.StoreBehind, s.Name)
 		}
 	}
+}
+
+// addUnreadable reports a store whose last read has failed.
+func (j *judgement) addUnreadable(s *Store) {
+	level := Warning
+	switch {
+	case s.Read.IsZero():
+		level = j.neverReadLevel()
+	case !s.InSight(j.now):
+		level = Danger
+	}
+
+	j.addWithError(level, lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
+	j.setTopic(finding.StoreDown, s.Name)
 }
 
 func (j *judgement) storeNames() (names []string) {

@@ -31,11 +31,14 @@ func (c *Cluster) BackupReport(now time.Time) BackupReport {
 	j.checkContents()
 	j.checkJobs()
 
-	report := BackupReport{Newest: newest.ID}
-	for _, r := range j.reasons {
-		report.Level = max(report.Level, r.Level)
+	return BackupReport{Newest: newest.ID, Level: worstLevel(j.reasons)}
+}
+
+func worstLevel(reasons []Reason) (worst Level) {
+	for _, r := range reasons {
+		worst = max(worst, r.Level)
 	}
-	return report
+	return worst
 }
 
 // hasSeveralHosts reports whether daemons may run on more than one host.
@@ -71,27 +74,36 @@ func (d *Daemon) hasOtherDirectory(s Store) bool {
 	return s.isLocal() && s.Err == "" && !hasNewest
 }
 
-// withoutDirectoriesOf returns the cluster without the stores whose current contents only the keeper sees.
-func (c *Cluster) withoutDirectoriesOf(keeper *Daemon) *Cluster {
-	rest := *c
-	rest.Stores = slices.DeleteFunc(slices.Clone(c.Stores), keeper.hasOtherDirectory)
+// leaveStoresToKeeper removes from the judgement the stores whose current contents only the keeper sees: its directories, and the
+// stores that this host cannot read. It reports the latter.
+func (j *judgement) leaveStoresToKeeper() {
+	rest := *j.Cluster
+	rest.Stores = nil
+	for _, s := range j.Stores {
+		switch {
+		case s.Err != "":
+			j.addUnreadable(&s)
+		case !j.keeper.hasOtherDirectory(s):
+			rest.Stores = append(rest.Stores, s)
+		case s.Name == j.Restore.Store:
+			rest.Restore = Restore{}
+		}
+	}
 
-	isLeftOut := func(s Store) bool { return s.Name == c.Restore.Store && keeper.hasOtherDirectory(s) }
-	if len(rest.Stores) == 0 || slices.ContainsFunc(c.Stores, isLeftOut) {
+	if len(rest.Stores) == 0 {
 		rest.Restore = Restore{}
+		rest.Jobs = nil // the stores also hold the records of the jobs
 	}
-	if len(rest.Stores) == 0 { // the stores also hold the records of the jobs
-		rest.Jobs = nil
-	}
-	return &rest
+	j.Cluster = &rest
 }
 
 // reliesOnKeeper reports whether the keeper's report is all that this host knows of the backups.
 func (j *judgement) reliesOnKeeper() bool { return j.keeper != nil && len(j.Stores) == 0 }
 
-// checkKeeper adds a reason if the keeper reports a problem.
-func (j *judgement) checkKeeper() {
-	if j.keeper == nil || j.keeper.Backups.Level == Safe {
+// checkKeeper adds a reason if the keeper reports a worse problem than those in found. It may report the same problems, because it
+// also judges the stores that this host sees.
+func (j *judgement) checkKeeper(found []Reason) {
+	if j.keeper == nil || j.keeper.Backups.Level <= worstLevel(found) {
 		return
 	}
 

@@ -87,7 +87,10 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 		},
 		"a network share": {func(c *status.Cluster) { c.Stores[1].Disk.IsShared = true }, []string{behind}},
 		"damage in the bucket": {
-			func(c *status.Cluster) { c.Stores[0].Backups[0].Rung = status.Failed },
+			func(c *status.Cluster) {
+				c.Stores[0].Backups[0].Rung = status.Failed
+				c.Daemons[1].Backups.Level = status.Danger
+			},
 			[]string{"1 backup was found damaged"},
 		},
 		"a bucket":                 {func(c *status.Cluster) { c.Stores[1].Disk = status.Disk{} }, []string{behind}},
@@ -105,7 +108,7 @@ func TestStandbyReliesOnTheReportOnlyForAnotherDirectory(t *testing.T) {
 			[]string{"this host's keys cannot decrypt the newest backup, b in the store s3"},
 		},
 		"it cannot decrypt its old backups": {func(c *status.Cluster) { c.Restore = status.Restore{Store: "local", Unopened: true} }, nil},
-		"it cannot read the bucket":         {func(c *status.Cluster) { c.Stores[0].Err = "denied" }, []string{"no store can be read (s3)"}},
+		"it cannot read the bucket":         {func(c *status.Cluster) { c.Stores[0].Err = "denied" }, []string{"the store s3 cannot be read"}},
 	} {
 		c := standbyOf(activeOnSecondHost())
 		test.change(&c)
