@@ -133,7 +133,7 @@ type Stored struct {
 // and a Saved that lists the successes. If all destinations fail, the Saved is nil.
 //
 // If a tenth or more of the db is free pages, the backups have zeros in these pages, and therefore another digest than the member's
-// stream. That does not apply to an emergency backup, or if File or Out is set.
+// stream. That does not apply to an emergency backup, without compression, or if File or Out is set.
 //
 // On a disk that holds etcd's data, some space is reserved for etcd. Only an emergency backup or a small spool may use
 // this space.

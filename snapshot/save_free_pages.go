@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // A db keeps its free pages until it is defragmented, and they still hold old values. A backup stores zeros in their place, which
@@ -29,6 +30,10 @@ const minFreeShare = 0.1
 // emergency backup, because a salvage can find lost records in its free pages.
 func (s *save) zeroesFreePages() bool {
 	if s.File != "" || s.Out != nil || s.Emergency {
+		return false
+	}
+
+	if s.Seal.Format().Compression == seal.None { // zeros would save no space
 		return false
 	}
 

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // usedEtcd returns an etcd after a random history of writes, deletions and compactions. Some values take many pages.
@@ -189,6 +190,7 @@ func TestWhichBackupsKeepTheBytesOfTheStream(t *testing.T) {
 		"with a file":        {500, func(s *saving) { s.options.File = s.file() }, false},
 		"with an output":     {500, func(s *saving) { s.options.Out = &s.out }, false},
 		"an emergency":       {500, func(s *saving) { s.options.Emergency = true }, false},
+		"no compression":     {500, func(s *saving) { s.options.Seal.Compression = seal.None }, false},
 		"a salvage":          {500, func(s *saving) { s.options.Missing = "revision 7" }, false},
 	} {
 		member := newSource(t, e)

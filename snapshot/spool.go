@@ -208,7 +208,12 @@ func (s *Spool) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // SyscallConn implements [syscall.Conn], so that the kernel can copy from the spool.
-func (s *Spool) SyscallConn() (syscall.RawConn, error) { return s.f.SyscallConn() }
+func (s *Spool) SyscallConn() (syscall.RawConn, error) {
+	if s.zeroed.Load() != nil { // the file itself still has the free pages
+		return nil, errors.ErrUnsupported
+	}
+	return s.f.SyscallConn()
+}
 
 // Size returns the number of bytes written so far.
 func (s *Spool) Size() int64 {
