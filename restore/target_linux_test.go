@@ -138,7 +138,7 @@ func TestMountPointIsRefusedAsWALDirectory(t *testing.T) {
 	if err != nil {
 		t.Skip("no second file system:", err)
 	}
-	defer os.Remove(disk)
+	t.Cleanup(func() { must.Do(os.RemoveAll(disk)) })
 
 	root := t.TempDir()
 	device := func(dir string) any { return must.Get(os.Stat(dir)).Sys().(*syscall.Stat_t).Dev }
