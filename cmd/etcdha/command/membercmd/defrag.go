@@ -72,11 +72,6 @@ func defrag(ctx context.Context, c *cmdline.Call, o *defragOptions) error {
 	}
 	defer m.Client.Close()
 
-	// Without a threshold, the sizes of the dbs do not matter, so a dry run needs no answer from the members.
-	if minFree == 0 && c.Would("defragment the members at %s, one at a time", strings.Join(m.Endpoints, ", ")) {
-		return nil
-	}
-
 	var done []string
 	options := membership.DefragOptions{
 		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(), Free: minFree,
