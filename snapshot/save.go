@@ -43,6 +43,10 @@ type SaveOptions struct {
 
 	IsForChange bool // see [Manifest.IsForChange]
 
+	// UploadsAtOnce starts the uploads while the member still streams its db, so the backup keeps its free pages. That saves time
+	// if member and store are both slow, and spares the member if a store refuses. IsForChange implies it.
+	UploadsAtOnce bool
+
 	// Missing describes in words which revisions a salvaged snapshot lacks. Setting it implies Emergency.
 	Missing string
 
@@ -93,6 +97,7 @@ func (o *SaveOptions) checkAndSetDefaults() error {
 	}
 
 	o.Emergency = o.Emergency || o.Missing != ""
+	o.UploadsAtOnce = o.UploadsAtOnce || o.IsForChange // such a backup has a short time limit
 	if o.LiveHash == "" {
 		o.LiveHash = LiveAuto
 	}

@@ -191,6 +191,8 @@ func TestWhichBackupsKeepTheBytesOfTheStream(t *testing.T) {
 		"with an output":     {500, func(s *saving) { s.options.Out = &s.out }, false},
 		"an emergency":       {500, func(s *saving) { s.options.Emergency = true }, false},
 		"no compression":     {500, func(s *saving) { s.options.Seal.Compression = seal.None }, false},
+		"for a change":       {500, func(s *saving) { s.options.IsForChange = true }, false},
+		"a retry":            {500, func(s *saving) { s.options.UploadsAtOnce = true }, false},
 		"a salvage":          {500, func(s *saving) { s.options.Missing = "revision 7" }, false},
 	} {
 		member := newSource(t, e)

@@ -40,7 +40,7 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 
 // takeStream receives the snapshot from the member. The uploads begin at once, unless they have to know the free pages.
 func (s *save) takeStream(ctx context.Context) (*sync.WaitGroup, error) {
-	if s.zeroesFreePages() {
+	if s.zeroesFreePages() && !s.UploadsAtOnce {
 		if err := s.receive(ctx); err != nil {
 			return nil, err
 		}

@@ -251,6 +251,7 @@ func (s *snapshotRun) save(ctx context.Context, lacking []*openedStore) error {
 	o := s.saveOptions(member, lacking)
 	o.Files = s.files
 	o.IsForChange = s.run.IsForChange
+	o.UploadsAtOnce = s.run.Attempt > 1 // if a store keeps refusing, each attempt would otherwise stream the whole db
 	o.Lineage = s.lineage
 	o.NewLineage = s.newLineage
 	if len(s.stored) > 0 {
