@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
 	"github.com/etcdha/etcdha/internal/footprint"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // Each job that a CronJob can run has one, with its deadline and its memory. The other jobs are refused.
@@ -137,5 +138,21 @@ clusters: [{name: c, endpoints: ["https://192.0.2.21:2379"], stores: [a, b], job
 		if strings.Contains(warnings, "capture:") != (captures > 0) {
 			t.Errorf("%q: the warnings of CronJobs are %q", own, warnings)
 		}
+	}
+}
+
+// Released versions ignore every defrag job, so its schedule must not cost the CronJob of the backups.
+func TestDefragWithTheScheduleOfADaemonIsIgnored(t *testing.T) {
+	for _, schedule := range []string{"@every 168h", "0 30 1 * * 0"} {
+		file, text := written(t, fmt.Sprintf(`stores: {s3: {url: "s3://backups/etcd"}}
+clusters: [{name: c, endpoints: ["https://192.0.2.21:2379"], stores: [s3], jobs: {snapshot: {schedule: "@daily"}, defrag: {schedule: %q}}}]
+`, schedule))
+
+		m, err := manifest.CronJobs(file, text, manifest.Options{Image: image})
+
+		expect.NoError(t, err)
+		expect.Contains(t, m.Prepare(), "jobs.defrag: this job does not run")
+		expect.Contains(t, objects(t, m), "--once=snapshot")
+		expect.Omits(t, objects(t, m), "--once=defrag")
 	}
 }

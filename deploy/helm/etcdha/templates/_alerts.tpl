@@ -51,7 +51,7 @@ Job may last. Each metric is aggregated, because several replicas of kube-state-
   for: 30m
   labels: {{ $warning }}
   annotations:
-    summary: Backups of {{ $cluster.name }} keep failing.
+    summary: Several backups of {{ $cluster.name }} have failed recently.
     description: >-
       Several recent Jobs have failed. Those that succeeded may have been skipped without a backup.
       To see the Jobs: {{ $kubectl }} describe cronjob {{ $name }}

@@ -9,7 +9,9 @@
 {{- with get $jobs $name -}}
 {{- if regexMatch "^[0-9]" (toString .deadline) -}}{{- $deadline = .deadline -}}{{- end -}}
 {{- $zone := .timeZone | default $jobs.timeZone | default "UTC" -}}
+{{- if not (include "etcdha.needsDaemon" (list $name . $jobs)) -}}
 {{- $list = append $list (dict "name" $name "schedule" .schedule "deadline" $deadline "timeZone" $zone "unused" $unused) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- dict "jobs" $list | toJson -}}
@@ -40,14 +42,31 @@ in DNS. Otherwise it contains a part of the name and a hash, which keeps similar
 {{- printf "%s-%s-%s" $name $short $job -}}
 {{- end -}}
 
+{{/* Of a schedule: not empty if it has five fields, or is a name such as @daily. */}}
+{{- define "etcdha.isCronSchedule" -}}
+{{- $fields := splitList " " (regexReplaceAll "[[:space:]]+" (trim .) " ") -}}
+{{- if and (not (hasPrefix "@every" .)) (or (hasPrefix "@" .) (eq (len $fields) 5)) -}}true{{- end -}}
+{{- end -}}
+
+{{/*
+Of (list name job jobs): not empty if the job gets no CronJob because of its schedule. Other jobs are refused for that, but released
+versions ignore every defrag job, and their configurations have to keep working.
+*/}}
+{{- define "etcdha.needsDaemon" -}}
+{{- if eq (index . 0) "defrag" -}}
+{{- $job := index . 1 -}}
+{{- $hasVariable := contains "${" (print $job.schedule ($job.timeZone | default (index . 2).timeZone)) -}}
+{{- if or $hasVariable (not (include "etcdha.isCronSchedule" $job.schedule)) -}}true{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Of (list cluster job): refuses a schedule that a CronJob cannot have. */}}
 {{- define "etcdha.checkSchedule" -}}
 {{- $schedule := (index . 1).schedule -}}
 {{- if contains "${" (print $schedule (index . 1).timeZone) -}}
 {{- fail (printf "cluster %s: the schedule and the time zone of a CronJob cannot be variables; write them themselves" (index . 0).name) -}}
 {{- end -}}
-{{- $fields := splitList " " (regexReplaceAll "[[:space:]]+" (trim $schedule) " ") -}}
-{{- if or (hasPrefix "@every" $schedule) (and (not (hasPrefix "@" $schedule)) (ne (len $fields) 5)) -}}
+{{- if not (include "etcdha.isCronSchedule" $schedule) -}}
 {{- fail (printf "cluster %s: a CronJob cannot have the schedule %q of %s; use five fields, for example 0 */6 * * *" (index . 0).name $schedule (index . 1).name) -}}
 {{- end -}}
 {{- end -}}

@@ -75,8 +75,9 @@ The pods resolve {{ . }} with the DNS of their node. For a Service, write NAME.N
 {{- if .server -}}{{- $ignored = append $ignored "server: the page and the metrics are not served" -}}{{- end -}}
 {{- range .clusters -}}
 {{- if include "etcdha.captures" . | atoi -}}{{- $ignored = append $ignored "capture: changes between backups are not saved" -}}{{- end -}}
+{{- $jobs := .jobs -}}
 {{- range $name, $job := omit .jobs "timeZone" -}}
-{{- if not (has $name $supported) -}}
+{{- if or (not (has $name $supported)) (include "etcdha.needsDaemon" (list $name $job $jobs)) -}}
 {{- $ignored = append $ignored (printf "jobs.%s: this job does not run" $name) -}}
 {{- else if $job.jitter -}}
 {{- $ignored = append $ignored "jitter: jobs start without a delay" -}}
