@@ -82,6 +82,7 @@ func TestAlertRules_long(t *testing.T) {
 func TestAlertsHaveTests(t *testing.T) {
 	var file struct{ Tests []ruleTest }
 	decode(t, ruleTestsFile, &file)
+
 	fires, silent := make(map[string]bool), make(map[string]bool)
 	for _, test := range file.Tests {
 		if test.Name == "" {
@@ -95,6 +96,7 @@ func TestAlertsHaveTests(t *testing.T) {
 			}
 		}
 	}
+
 	for _, r := range alertRules(t) {
 		if !fires[r.Alert] || !silent[r.Alert] {
 			t.Errorf("%s: a test in which it fires: %v; one in which it does not: %v", r.Alert, fires[r.Alert], silent[r.Alert])
@@ -111,6 +113,7 @@ func TestAlertsUseExistingMetrics(t *testing.T) {
 	}
 	documented := string(data)
 	metric := regexp.MustCompile(`etcdha_[a-z0-9_]+`)
+
 	for _, r := range alertRules(t) {
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
 			t.Errorf("%s: no summary or description", r.Alert)
@@ -131,6 +134,7 @@ func TestAlertsUseExistingMetrics(t *testing.T) {
 			}
 		}
 	}
+
 	for _, name := range regexp.MustCompile("(?m)^\\| `(Etcdha[A-Za-z]+)` ").FindAllStringSubmatch(documented, -1) {
 		if !slices.ContainsFunc(alertRules(t), func(r alertRule) bool { return r.Alert == name[1] }) {
 			t.Errorf("docs/metrics.md has the alert %s, which does not exist", name[1])
