@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 func TestStandardToolsRestoreABackupWithoutFreePages(t *testing.T) {
@@ -91,6 +93,13 @@ func deleteMostValues(t *testing.T, c *e2etest.Cluster) {
 	}
 	e2etest.Compact(t, c.Client, c.Put(t, "/last", "write"))
 
-	// bbolt frees the pages of a transaction when the next one begins. A snapshot commits the open transaction.
-	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", filepath.Join(t.TempDir(), "db"))...)
+	// etcd counts the pages of a compaction as free only after further writes have been committed.
+	wait.Until(t, "etcd reports the free pages", func(ctx context.Context) error {
+		c.Put(t, "/last", "write")
+		status, err := c.Client.Status(ctx, c.Members[0].ClientURL)
+		if err != nil {
+			return err
+		}
+		return wait.That(status.DbSizeInUse < status.DbSize/2, "%d of %d bytes are in use", status.DbSizeInUse, status.DbSize)
+	})
 }
