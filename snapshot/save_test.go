@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
@@ -290,5 +289,3 @@ func sumOf(b []byte) seal.Sum {
 	sum := sha256.Sum256(b)
 	return seal.Sum{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(b))}
 }
-
-func asJSON(v any) string { return string(must.Get(json.MarshalIndent(v, "", "  "))) }
