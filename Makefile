@@ -77,7 +77,7 @@ test: $(RUNNER) bin/etcdha $(ETCD) $(VERSITYGW) ## run the unit tests in their s
 	$(Q)hack/packages.sh --optional $(PACKAGES)
 	$(Q)$(run)
 
-test-gate: $(RUNNER) lab-programs install-programs example $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(call programs_of,1.33) ## run the other tests that every change has to pass; as root
+test-gate: $(RUNNER) lab-programs install-programs example $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(PROMTOOL) $(call programs_of,1.33) ## run the other tests that every change has to pass; as root
 	$(Q)hack/packages.sh chromium
 	$(Q)$(static) $(run)
 
