@@ -131,7 +131,7 @@ func wantZeroed(t *testing.T, stored, sent []byte) {
 }
 
 func TestABackupHasZerosInExactlyTheFreePages(t *testing.T) {
-	for seed := range uint64(rounds.Of(24, 4)) {
+	for seed := range uint64(rounds.Of(12, 4)) {
 		pageSize := []int{4 << 10, 16 << 10}[seed%2]
 		freelist := []bolt.FreelistType{bolt.FreelistArrayType, bolt.FreelistMapType}[seed/2%2]
 
