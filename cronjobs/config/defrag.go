@@ -12,7 +12,7 @@ const (
 	//
 	// The threshold makes a repeated run skip the members that were just defragmented. A cluster with one voter depends on
 	// this. While its only member is being defragmented, the election lock cannot be renewed, so the run is interrupted and
-	// later repeated. Without a threshold, or with one that the next few writes reach, it would repeat forever.
+	// later repeated. If a few writes could reach the threshold again, the run would repeat forever.
 	lowestMinFree = 0.01
 )
 

@@ -10,7 +10,7 @@ import (
 // If each host has its own directory as a store, only the active daemon's host receives backups, changes and job records.
 // The other hosts cannot judge them, so the active daemon publishes its judgement in etcd.
 
-// BackupReport is the active daemon's judgement of its stores and jobs. The zero value means that there is no report.
+// BackupReport summarizes the state of the active daemon's stores and jobs. It is zero if the daemon has published nothing.
 type BackupReport struct {
 	Newest string // ID of the newest backup in the daemon's local directories
 	Level  Level  // of the worst problem of the backups, the captured changes and the jobs

@@ -77,7 +77,7 @@ func (s shape) write(ctx context.Context, file string) error {
 	return ctx.Err()
 }
 
-// lastValue returns the value that write leaves in live key i, if there are no overwrites.
+// lastValue returns the final value of live key i. The result is valid only if s.overwrites is 0.
 func (s shape) lastValue(i int) []byte {
 	switch half := s.keys / sharePart / 2; {
 	case i < half:

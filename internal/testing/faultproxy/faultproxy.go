@@ -110,7 +110,7 @@ func (p *Proxy) Requests() []string {
 func (p *Proxy) Wait() { p.underWay.Wait() }
 
 // Answer sets a function that changes each response of the server, or nil for none.
-// A test uses it to make the server report an action that did not happen, or hide one that did.
+// A test can use it to turn a failure into a success, or a success into a failure.
 func (p *Proxy) Answer(change func(*http.Response)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

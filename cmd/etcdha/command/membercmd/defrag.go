@@ -110,7 +110,7 @@ func printDefragPlan(ctx context.Context, c *cmdline.Call, o membership.DefragOp
 	return nil
 }
 
-// printSkipped names the voters that are below the threshold, except those that were just defragmented.
+// printSkipped prints a line for each voter that is below the threshold. It omits the voters in done.
 func printSkipped(c *cmdline.Call, o *membership.Observation, minFree float64, done []string) {
 	for _, m := range o.Listed() {
 		isSkipped := !m.Learner && m.Status != nil && m.Status.FreesLittle(minFree)
