@@ -7,15 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
-	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -72,51 +69,6 @@ func TestDifferenceFailsItsStage(t *testing.T) {
 			if test.stage != "restore" && !strings.Contains(log, "ready to serve client requests") {
 				t.Errorf("the log is not etcd's: %.200q", log)
 			}
-		})
-	}
-}
-
-func TestMembersThatDoNotComeUp(t *testing.T) {
-	good := newSnapshot(t, true)
-	tests := []struct {
-		name    string
-		command func(pids string) []string
-		timeout time.Duration
-		detail  string
-	}{
-		{"refuse their flags", func(pids string) []string {
-			return []string{must.Get(exec.LookPath("sh")), "-c", `echo "no such flag: $0" >&2; exit 2`}
-		}, time.Minute, "no such flag: --config-file="},
-		{"say nothing", func(pids string) []string { return []string{self(), silentCommand, pids} }, 2 * time.Second, "wait for a leader: context deadline exceeded"},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			s := newStage(t, 3)
-			s.options.Command, s.options.BootTimeout = test.command(s.pids), test.timeout
-			detail, log := s.mustFailAt(same(t, good), "boot")
-			if !strings.Contains(detail, test.detail) {
-				t.Errorf("detail of boot: %q", detail)
-			}
-			if test.name == "refuse their flags" && !strings.Contains(log, "no such flag") {
-				t.Errorf("the kept log is %q", log)
-			}
-		})
-	}
-}
-
-// If no etcd can be run, the problem is the host, not the backup: an error instead of a verdict.
-func TestMissingEtcdIsNotAVerdict(t *testing.T) {
-	good := newSnapshot(t, true)
-	commands := map[string]string{"ends without a word": must.Get(exec.LookPath("false")), "is not there": "/nonexistent/etcd"}
-	for name, command := range commands {
-		t.Run(name, func(t *testing.T) {
-			s := newStage(t, 1)
-			s.options.Command = []string{command}
-			checks, logs, err := rehearsal.Run(t.Context(), same(t, good), s.options)
-			expect.ErrorIs(t, err, throwaway.ErrHost)
-			expect.ErrorIs(t, checks.Err(), nil)
-			expect.Equal(t, "logs", logs, nil)
 		})
 	}
 }

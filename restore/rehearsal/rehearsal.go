@@ -81,10 +81,9 @@ type rehearsal struct {
 	logs   []string
 }
 
-// Run rehearses a snapshot. If the restored cluster differs or does not start, a check has
-// the verdict Mismatch. An error means that the rehearsal could not be done, for example
-// because the disk is full. If a rehearsal fails, Run keeps the logs of the members and
-// returns their names in logs.
+// Run rehearses a snapshot. If the restored cluster differs, or the data keeps it from starting, a check has the verdict
+// Mismatch. An error means that the rehearsal could not be done, for example because the disk is full or the etcd is too
+// old. If a rehearsal fails, Run keeps the logs of the members and returns their names in logs.
 func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks, logs []string, err error) {
 	if o.Members != 1 && o.Members != 3 && o.Members != 5 {
 		return nil, nil, fail.Usagef("--members must be 1, 3 or 5")
@@ -228,10 +227,7 @@ func (r *rehearsal) runCluster(ctx context.Context, bumped bool, callback func(*
 	if err != nil {
 		return err
 	}
-	c, err := throwaway.New(throwaway.Options{
-		Parent: r.Dir, Members: r.Members, Command: r.Command, Token: token,
-		Quota: r.quota(), Memory: footprint.Member(r.snap.Size, r.Keys), Now: r.Now,
-	})
+	c, err := r.newCluster(r.Members, token)
 	if err != nil {
 		return err
 	}
@@ -249,4 +245,12 @@ func (r *rehearsal) runCluster(ctx context.Context, bumped bool, callback func(*
 	}
 
 	return callback(c)
+}
+
+// newCluster prepares a temporary cluster without starting it.
+func (r *rehearsal) newCluster(members int, token string) (*throwaway.Cluster, error) {
+	return throwaway.New(throwaway.Options{
+		Parent: r.Dir, Members: members, Command: r.Command, Token: token,
+		Quota: r.quota(), Memory: footprint.Member(r.snap.Size, r.Keys), Now: r.Now,
+	})
 }

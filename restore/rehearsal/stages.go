@@ -195,7 +195,7 @@ func (s *stages) boot(ctx context.Context) (string, error) {
 	defer cancel()
 	s.booted = s.Now()
 	if err := s.cluster.Start(bootCtx); err != nil {
-		return "", err
+		return "", s.explainBootFailure(ctx, err)
 	}
 
 	config := s.cluster.Config()
