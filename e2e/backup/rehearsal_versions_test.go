@@ -19,7 +19,7 @@ func TestNoProgramMarksAnIntactBackupAsFailed_long(t *testing.T) {
 			store := filepath.Join(t.TempDir(), "backups")
 			e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store", store)...)
 
-			exitCodes := map[string]int{"etcd37/etcdctl": 1}
+			exitCodes := map[string]int{"etcd37/etcdctl": 2}
 			for _, version := range e2etest.EtcdVersions {
 				exitCodes["etcd"+version+"/etcd"] = 0
 			}
@@ -28,7 +28,8 @@ func TestNoProgramMarksAnIntactBackupAsFailed_long(t *testing.T) {
 			}
 
 			for program, want := range exitCodes {
-				_, stderr, code := e2etest.Etcdha(t, "restore", "rehearse", "latest", "--members=1", "--store", store, "--etcd", e2etest.Tool(program))
+				_, stderr, code := e2etest.Etcdha(t, "restore", "rehearse", "latest", "--members=1", "--store", store,
+					"--spool-dir", t.TempDir(), "--etcd", e2etest.Tool(program))
 				if code != want {
 					t.Errorf("%s: got the exit code %d, want %d:\n%s", program, code, want, stderr)
 				}

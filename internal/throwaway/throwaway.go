@@ -269,11 +269,12 @@ func (e *hostError) Unwrap() error { return e.error }
 
 func (e *hostError) Is(target error) bool { return target == ErrHost }
 
-// exitError explains why a member has exited, using the last line of its log.
+// exitError explains why a member has exited, using the last line of its log. An empty log counts as [ErrHost], because
+// nothing then shows that the data is the cause.
 func (m *Server) exitError() error {
 	line := lastLine(m.LogFile)
 	if line == "" {
-		return fmt.Errorf("etcd %s has exited: %s", m.Name, m.process.cmd.ProcessState)
+		return &hostError{fmt.Errorf("etcd %s has exited: %s", m.Name, m.process.cmd.ProcessState)}
 	}
 
 	err := fmt.Errorf("etcd %s has exited: %s", m.Name, line)

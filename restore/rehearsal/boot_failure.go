@@ -1,12 +1,13 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -15,42 +16,45 @@ import (
 // emptyBootTimeout is the time limit for starting a member that has no db to read.
 const emptyBootTimeout = time.Minute
 
-// explainBootFailure finds out whether the snapshot has caused bootErr. If so, it returns bootErr. If this host or the etcd
-// command is at fault, it returns a [throwaway.ErrHost], so that the backup is not marked as damaged.
+// errWrongEtcd means that the etcd command cannot run the snapshot, even if the snapshot is intact.
+var errWrongEtcd = errors.New("wrong etcd")
+
+// explainBootFailure returns bootErr if the snapshot has caused it. That is so only if the same command starts without data,
+// and is not too old for the snapshot.
 //
-// The snapshot is at fault only if the same command starts without data, and its version accepts the snapshot.
+// Otherwise, it returns an errWrongEtcd or a [throwaway.ErrHost]. These do not mark the backup as failed.
 func (s *stages) explainBootFailure(ctx context.Context, bootErr error) error {
-	if errors.Is(bootErr, throwaway.ErrHost) {
-		return bootErr
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	if err := s.cluster.Killed(); err != nil {
+	if err := cmp.Or(s.cluster.Killed(), bootErr); errors.Is(err, throwaway.ErrHost) {
 		return err
 	}
 
-	// The empty member needs the memory and the disk space of the failed ones. Their logs stay.
+	// Free the members' memory. Keep their files, so that a full disk is still full.
 	s.cluster.Kill()
-	for _, m := range s.cluster.Members {
-		if err := os.RemoveAll(m.DataDir); err != nil {
-			return asHostError(err)
-		}
+	if err := diskspace.Check(ctx, s.Dir, walAllowance, diskSpaceHint); err != nil {
+		return asHostError(err)
 	}
 
 	version, err := s.bootEmpty(ctx)
+	if errors.Is(err, errWrongEtcd) {
+		return err
+	}
 	if err != nil {
-		err = asHostError(fmt.Errorf("%s does not start even without data: %w", s.Command[0], err))
-		return fail.WithHint(err, "this says nothing about the backup. If you have set --etcd or rehearsal.etcd, check that it is an etcd server")
+		return asHostError(fmt.Errorf("start etcd without data: %w", err))
 	}
 
-	// A retry cannot help, so report a wrong setting.
-	if err := (etcdversion.Server{Version: version}).Check(s.snap.Report.StorageVersion); err != nil {
-		err = fail.As(throwaway.ErrHost, fail.Usagef("%v", err))
-		return fail.WithHint(err, "this says nothing about the backup. Set --etcd or rehearsal.etcd to a newer etcd")
+	server := etcdversion.Server{Version: version}
+	if err := server.Check(s.snap.Report.StorageVersion); err != nil {
+		return wrongEtcd(err.Error(), "Set --etcd or rehearsal.etcd to a newer etcd binary")
 	}
 
 	return bootErr
 }
 
-// bootEmpty starts one member without data, and returns its etcd version.
+// bootEmpty starts one member without data, and returns its etcd version. If the command exits by itself, the error is an
+// errWrongEtcd.
 func (s *stages) bootEmpty(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, min(s.BootTimeout, emptyBootTimeout))
 	defer cancel()
@@ -62,7 +66,12 @@ func (s *stages) bootEmpty(ctx context.Context) (version string, err error) {
 	defer func() { err = errors.Join(err, c.Close()) }()
 
 	if err := c.Start(ctx); err != nil {
-		return "", err
+		err = cmp.Or(c.Killed(), err)
+		if errors.Is(err, throwaway.ErrHost) || ctx.Err() != nil {
+			return "", err
+		}
+		return "", wrongEtcd("etcd does not start even without data: "+err.Error(),
+			"Read the member's log. If you have set --etcd or rehearsal.etcd, check that it names an etcd server")
 	}
 
 	url := c.Members[0].ClientURL
@@ -78,4 +87,11 @@ func (s *stages) bootEmpty(ctx context.Context) (version string, err error) {
 		return "", err
 	}
 	return status.Version, nil
+}
+
+// wrongEtcd returns an errWrongEtcd. It is also a [fail.ErrUsage], because a setting chooses the command. The daemon therefore
+// alerts at once, and does not retry.
+func wrongEtcd(message, advice string) error {
+	err := fail.As(errWrongEtcd, fail.Usagef("%s", message))
+	return fail.WithHint(err, "this says nothing about the backup. %s", advice)
 }

@@ -1,6 +1,8 @@
 package rehearsal_test
 
 import (
+	"errors"
+	"os"
 	"os/exec"
 	"testing"
 	"time"
@@ -25,15 +27,14 @@ func withValue(bucket backend.Bucket, key []byte, value string) func(backend.Bac
 	}
 }
 
-// mustGiveNoVerdict rehearses a snapshot that has to end with a problem of the host, and returns that error.
-func (s *stage) mustGiveNoVerdict(db []byte) error {
+// mustGiveNoVerdict rehearses a snapshot that has to end with an error of the given kind. It returns the kept logs and that error.
+func (s *stage) mustGiveNoVerdict(db []byte, kind error) ([]string, error) {
 	s.Helper()
 	checks, logs, err := s.run(same(s, db))
 
-	expect.ErrorIs(s, err, throwaway.ErrHost)
+	expect.ErrorIs(s, err, kind)
 	expect.ErrorIs(s, checks.Err(), nil)
-	expect.Equal(s, "logs", logs, nil)
-	return err
+	return logs, err
 }
 
 func TestDataThatStopsEtcdFailsTheBoot(t *testing.T) {
@@ -46,27 +47,37 @@ func TestDataThatStopsEtcdFailsTheBoot(t *testing.T) {
 	expect.Contains(t, log, "authpb.User")
 }
 
-func TestCommandThatDoesNotStartIsNotAVerdict(t *testing.T) {
+// These failures may pass, so the daemon has to retry them.
+func TestBootFailuresOfTheHost(t *testing.T) {
 	t.Parallel()
 	good := newSnapshot(t, true)
 	sh := must.Get(exec.LookPath("sh"))
+
+	// failsThen exits on restored data. Without data, it runs the given line. Its first argument names a file beside the data.
+	failsThen := func(line string) []string {
+		return []string{sh, "-c", `config=${0#*=}; if [ -d "${config%/*}/data" ]; then echo crash; exit 1; fi; ` + line}
+	}
 	tests := map[string]struct {
 		command []string
 		want    string
 	}{
-		"is missing":           {[]string{"/nonexistent/etcd"}, "no such file"},
-		"exits without output": {[]string{sh, "-c", "exit 1"}, "exit status 1"},
-		"refuses its flags":    {[]string{sh, "-c", `echo "no such flag: $0" >&2; exit 2`}, "no such flag: --config-file="},
-		"prints its help":      {[]string{sh, "-c", "echo usage"}, "has exited: usage"},
+		"the command is missing":     {[]string{"/nonexistent/etcd"}, "no such file"},
+		"it exits without output":    {[]string{sh, "-c", "exit 1"}, "exit status 1"},
+		"the empty member is killed": {failsThen("kill -9 $$"), "was killed"},
+		"its disk is full":           {failsThen("echo no space left on device"), "no space left"},
 	}
 
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage(t, 3)
+			s := newStage(t, 1)
 			s.options.Command = test.command
 
-			expect.Contains(t, s.mustGiveNoVerdict(good), test.want)
+			logs, err := s.mustGiveNoVerdict(good, throwaway.ErrHost)
+
+			expect.Contains(t, err, test.want)
+			expect.Equal(t, "is a usage error", errors.Is(err, fail.ErrUsage), false)
+			expect.Equal(t, "logs", logs, nil)
 		})
 	}
 }
@@ -77,15 +88,27 @@ func TestCommandThatNeverServesIsNotAVerdict(t *testing.T) {
 	s.options.Command = []string{self(), silentCommand, s.pids}
 	s.options.BootTimeout = time.Second
 
-	expect.Contains(t, s.mustGiveNoVerdict(newSnapshot(t, true)), "wait for a leader")
+	_, err := s.mustGiveNoVerdict(newSnapshot(t, true), throwaway.ErrHost)
+
+	expect.Contains(t, err, "wait for a leader")
+}
+
+func TestCommandThatAlwaysExitsIsAWrongSetting(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, 1)
+	s.options.Command = []string{must.Get(exec.LookPath("sh")), "-c", "echo no such flag; echo see the help; exit 2"}
+
+	logs, err := s.mustGiveNoVerdict(newSnapshot(t, true), fail.ErrUsage)
+
+	expect.Contains(t, err, "see the help")
+	expect.Contains(t, string(must.Get(os.ReadFile(logs[0]))), "no such flag")
 }
 
 func TestEtcdThatIsTooOldIsAWrongSetting(t *testing.T) {
 	t.Parallel()
 	future := dbtest.Alter(t, newSnapshot(t, true), withValue(schema.Meta, schema.MetaStorageVersionName, "3.99.0"))
 
-	err := newStage(t, 1).mustGiveNoVerdict(future)
+	_, err := newStage(t, 1).mustGiveNoVerdict(future, fail.ErrUsage)
 
-	expect.ErrorIs(t, err, fail.ErrUsage)
 	expect.Contains(t, err, "cannot start with data from etcd 3.99")
 }

@@ -83,7 +83,9 @@ type rehearsal struct {
 
 // Run rehearses a snapshot. If the restored cluster differs, or the data keeps it from starting, a check has the verdict
 // Mismatch. An error means that the rehearsal could not be done, for example because the disk is full or the etcd is too
-// old. If a rehearsal fails, Run keeps the logs of the members and returns their names in logs.
+// old.
+//
+// If a check fails, or o.Command is at fault, Run keeps the logs of the members and returns their names in logs.
 func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks, logs []string, err error) {
 	if o.Members != 1 && o.Members != 3 && o.Members != 5 {
 		return nil, nil, fail.Usagef("--members must be 1, 3 or 5")
@@ -220,8 +222,8 @@ func (r *rehearsal) run(ctx context.Context) error {
 
 func doNothing(*throwaway.Cluster) error { return nil }
 
-// runCluster restores, starts and checks one cluster, runs the callback, and removes the cluster. If a stage fails, it
-// keeps the members' logs.
+// runCluster restores, starts and checks one cluster, runs the callback, and removes the cluster. If a stage fails, or
+// the etcd command is wrong, it keeps the members' logs.
 func (r *rehearsal) runCluster(ctx context.Context, bumped bool, callback func(*throwaway.Cluster) error) (err error) {
 	token, err := restore.NewToken("", "", r.Random)
 	if err != nil {
@@ -236,7 +238,7 @@ func (r *rehearsal) runCluster(ctx context.Context, bumped bool, callback func(*
 	s := &stages{rehearsal: r, cluster: c, token: token, bumped: bumped}
 	defer s.close()
 	if err := s.run(ctx); err != nil {
-		if !errors.Is(err, errStageFailed) {
+		if !errors.Is(err, errStageFailed) && !errors.Is(err, errWrongEtcd) {
 			return err
 		}
 		logs, logErr := c.KeepLogs(r.Dir)

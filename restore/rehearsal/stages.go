@@ -106,7 +106,7 @@ func (s *stages) run(ctx context.Context) error {
 }
 
 // stage runs one stage and records its check. An error from fn fails the check, unless it
-// was caused by the context or by this host.
+// was caused by the context, by this host or by the etcd command.
 func (s *stages) stage(ctx context.Context, name string, fn func() (detail string, err error)) error {
 	start := s.Now()
 	detail, err := fn()
@@ -119,7 +119,7 @@ func (s *stages) stage(ctx context.Context, name string, fn func() (detail strin
 
 	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail, Seconds: s.Now().Sub(start).Seconds()}
 	switch {
-	case errors.Is(err, throwaway.ErrHost):
+	case errors.Is(err, throwaway.ErrHost), errors.Is(err, errWrongEtcd):
 		return fmt.Errorf("%s: %w", name, err)
 	case errors.Is(err, dbfile.ErrNotComparable):
 		check.Verdict = snapshot.NotComparable

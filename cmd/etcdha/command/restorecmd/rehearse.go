@@ -116,11 +116,11 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	}
 
 	checks, logs, err := src.Rehearse(ctx, r)
-	if err != nil {
-		return withoutKey(err)
-	}
 	for _, name := range logs {
 		c.Log.Info("member log kept", "file", name)
+	}
+	if err != nil {
+		return withoutKey(err)
 	}
 
 	// Record the result even after an interrupt, which is the normal way to end --keep.

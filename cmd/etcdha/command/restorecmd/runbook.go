@@ -261,11 +261,11 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }
 
 	checks, logs, err := src.Rehearse(ctx, r)
-	if err != nil {
-		return err
-	}
 	for _, name := range logs {
 		c.Log.Info("member log kept", "file", name)
+	}
+	if err != nil {
+		return err
 	}
 
 	if err := checks.ContentErr(); err != nil {
