@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
-	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -84,14 +82,6 @@ func TestEtcdWithoutRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// etcd panics at a downgrade before the cluster has a version. The storage version follows that version.
-	wait.Until(t, "the cluster learns its version", func(ctx context.Context) error {
-		now, err := etcd.Status(ctx, root.Endpoints[0])
-		if err != nil {
-			return err
-		}
-		return wait.That(now.StorageVersion == "3.7.0", "the storage has version %q", now.StorageVersion)
-	})
 	if _, err := etcd.Downgrade(t.Context(), clientv3.DowngradeEnable, "3.6"); err != nil {
 		t.Fatal(err)
 	}

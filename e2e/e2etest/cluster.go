@@ -83,7 +83,12 @@ func NewCluster(ctx context.Context, dir, version string, members int, quota int
 	if err := tc.Start(ctx); err != nil {
 		return c, err
 	}
+
 	config := tc.Config()
+	if err := wait.ForEtcdVersion(ctx, config, config.Endpoints); err != nil {
+		return c, err
+	}
+
 	c.Client, err = config.Dial(config.Endpoints[0])
 	return c, err
 }

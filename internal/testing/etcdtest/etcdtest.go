@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdmain"
 	"go.uber.org/zap"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -62,6 +63,11 @@ func Cluster(t testing.TB, o throwaway.Options) *throwaway.Cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := c.Start(ctx); err != nil {
+		t.Fatal(err)
+	}
+
+	config := c.Config()
+	if err := wait.ForEtcdVersion(ctx, config, config.Endpoints); err != nil {
 		t.Fatal(err)
 	}
 	return c
