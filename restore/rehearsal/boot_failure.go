@@ -53,8 +53,8 @@ func (s *stages) explainBootFailure(ctx context.Context, bootErr error) error {
 	return bootErr
 }
 
-// bootEmpty starts one member without data, and returns its etcd version. If the command exits by itself, the error is an
-// errWrongEtcd.
+// bootEmpty starts one member without data, and returns its etcd version. If the command exits, and that is not a
+// [throwaway.ErrHost], the error is an errWrongEtcd.
 func (s *stages) bootEmpty(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, min(s.BootTimeout, emptyBootTimeout))
 	defer cancel()
