@@ -21,6 +21,7 @@ func TestObjectInABucketGuide(t *testing.T) {
 	s.prepare("etcdha snapshot save snapshot && zip snapshot.zip snapshot")
 	e2etest.Upload(t, server, "backups", "k3s/etcd-snapshot-cp1-1798629600.zip", filepath.Join(s.dir, "snapshot.zip"))
 	s.prepare("export AWS_ENDPOINT_URL=" + server.Endpoint + " AWS_CA_BUNDLE=" + server.CAFile)
+	s.replace("--kubernetes", "--kubernetes --apiserver-stopped") // another test may run one
 
 	s.exits("etcdha snapshot status", 2)
 	s.finish()
