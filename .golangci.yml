@@ -66,6 +66,9 @@ linters:
       - linters: [errcheck]
         path: _test\.go$
         text: Error return value of .*Close. is not checked
+      # age deprecates all keys that are not post-quantum. docs/decisions.md says why etcdha keeps them.
+      - linters: [staticcheck]
+        text: 'SA1019: filippo\.io/age.* keys are not post-quantum'
 
 formatters:
   enable:

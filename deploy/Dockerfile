@@ -3,7 +3,7 @@
 #
 #   docker buildx build -f deploy/Dockerfile --build-arg VERSION="$(git describe --tags)" -t etcdha .
 
-FROM --platform=$BUILDPLATFORM golang:1.26-alpine AS base
+FROM --platform=$BUILDPLATFORM golang:1.27-alpine AS base
 RUN mkdir -p /image/etc/ssl/certs /image/tmp && \
     cp /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ && \
     chmod 1777 /image/tmp

@@ -22,7 +22,7 @@ jobs:
     # The stages install packages of Debian 12 as root, and test hosts boot its systemd. They need namespaces and cgroups, and
     # directories that are not on an overlay.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --cgroupns=host --init --shm-size=2g
       volumes:
         - /tmp
@@ -50,7 +50,7 @@ jobs:
           generate-run-shell: false
       - uses: actions/setup-node@v5 # for Azurite
         with:
-          node-version: 22
+          node-version: 26
       - run: .ci/run ${{ matrix.stage }}
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -34,7 +34,7 @@ func tolerationOf(taint string) (map[string]any, error) {
 	pair, effect, _ := strings.Cut(taint, ":")
 	key, value, _ := strings.Cut(pair, "=")
 
-	problems := slices.Concat(validation.IsQualifiedName(key), validation.IsValidLabelValue(value))
+	problems := slices.Concat(content.IsLabelKey(key), content.IsLabelValue(value))
 	if len(problems) > 0 || !slices.Contains(taintEffects, effect) {
 		return nil, fail.WithHint(fail.Usagef("invalid toleration %q", taint),
 			"write the taint as KEY, KEY=VALUE or KEY=VALUE:EFFECT. The effects are NoSchedule, PreferNoSchedule and NoExecute")

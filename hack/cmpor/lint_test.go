@@ -11,7 +11,7 @@ import (
 func newModule(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	files["go.mod"] = "module example.com/m\ngo 1.26\n"
+	files["go.mod"] = "module example.com/m\ngo 1.27\n"
 	for name, text := range files {
 		name = filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {

@@ -77,7 +77,7 @@ $(RUNNER): $(wildcard hack/ci/runner/*.go hack/ci/suite/*.go)
 	$(say) build $@
 	$(Q)go build -buildvcs=false -o $@ ./hack/ci/runner
 
-# etcd 3.6.17 that says it is 3.6.8: only the number matters to what runs it.
+# etcd 3.6.18 that says it is 3.6.8: only the number matters to what runs it.
 bin/etcd368/etcd: hack/tools/etcd36/go.mod hack/tools/etcd36/go.sum
 	$(call tool,etcd36,go.etcd.io/etcd/server/v3,-ldflags=-X=go.etcd.io/etcd/api/v3/version.Version=3.6.8)
 

@@ -38,7 +38,7 @@ func TestSettings(t *testing.T) {
 
 func TestInvalidSettings(t *testing.T) {
 	for url, want := range map[string]string{
-		"azblob://ours.blob.core.windows.net/backups":   "a server address instead of a container",
+		"azblob://ours.blob.core.windows.net/backups": "a server address instead of a container",
 		"azblob://Backups":                              "no valid container name",
 		"azblob://a--b":                                 "no valid container name",
 		"azblob://backups/.a":                           "the prefix in the Azure URL is invalid",

@@ -2,7 +2,7 @@
 // not need its SDK. `make bench` builds it into bin/s5cmd.
 module github.com/etcdha/etcdha/hack/tools/s5cmd
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/peak/s5cmd/v2
 
