@@ -49,7 +49,8 @@ func (r *Recipients) Add(s string) error {
 	case len(r.all) == maxRecipients:
 		return fmt.Errorf("more than %d recipients", maxRecipients)
 	case len(r.all) > 0 && postQuantum != r.postQuantum:
-		return errors.New("post-quantum recipients (age1pq1...) cannot be mixed with other recipient types")
+		return errors.New("post-quantum recipients (age1pq1...) cannot be mixed with other recipient types: " +
+			"age-keygen -pq=false creates a key that is not post-quantum")
 	}
 
 	r.all = append(r.all, recipient)
