@@ -232,7 +232,7 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 // is a protobuf message in text format, so its spacing varies. The member id is omitted if it is 0, which means that
 // etcd does not know which member is corrupt.
 func parseAlarm(text string) (alarm Alarm, ok bool) {
-	for _, field := range strings.Fields(text) {
+	for field := range strings.FieldsSeq(text) {
 		key, value, _ := strings.Cut(field, ":")
 		switch key {
 		case "memberID":

@@ -14,7 +14,7 @@ func reach(t testing.TB, target string) membership.Goal {
 	t.Helper()
 	var yaml strings.Builder
 	yaml.WriteString("members:\n")
-	for _, line := range strings.Split(target, ",") {
+	for line := range strings.SplitSeq(target, ",") {
 		var name, host string
 		fields := strings.Fields(line)
 		name, host = fields[0], fields[1]

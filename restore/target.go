@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
@@ -240,8 +241,8 @@ func (t *target) abort() {
 		_ = os.RemoveAll(dir) // does nothing for ""
 	}
 
-	for i := len(t.created) - 1; i >= 0; i-- {
-		_ = os.Remove(t.created[i]) // fails if the directory is no longer empty
+	for _, dir := range slices.Backward(t.created) {
+		_ = os.Remove(dir) // fails if the directory is no longer empty
 	}
 	t.created = nil
 

@@ -184,10 +184,10 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 // formatDuration formats d without trailing zero units: 1h instead of 1h0m0s.
 func formatDuration(d time.Duration) string {
 	text := d.String()
-	if trimmed := strings.TrimSuffix(text, "m0s"); trimmed != text {
+	if trimmed, ok := strings.CutSuffix(text, "m0s"); ok {
 		text = trimmed + "m"
 	}
-	if trimmed := strings.TrimSuffix(text, "h0m"); trimmed != text {
+	if trimmed, ok := strings.CutSuffix(text, "h0m"); ok {
 		text = trimmed + "h"
 	}
 	return text

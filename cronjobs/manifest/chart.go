@@ -149,7 +149,7 @@ func (c *chart) objects() ([]string, error) {
 			return nil, err
 		}
 
-		for _, document := range strings.Split("\n"+strings.TrimSuffix(text, "\n"), "\n---\n") {
+		for document := range strings.SplitSeq("\n"+strings.TrimSuffix(text, "\n"), "\n---\n") {
 			if strings.TrimSpace(document) != "" {
 				all = append(all, strings.TrimPrefix(document, "\n")+"\n")
 			}

@@ -37,8 +37,8 @@ func TestDocumentationIsTrue(t *testing.T) {
 	}
 
 	kind := reflect.TypeFor[Event]()
-	for i := range kind.NumField() {
-		key, _, _ := strings.Cut(kind.Field(i).Tag.Get("json"), ",")
+	for field := range kind.Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if !strings.Contains(example, `"`+key+`"`) && !strings.Contains(words, "`"+key+"`") {
 			t.Errorf("%s is not documented", key)
 		}

@@ -193,7 +193,7 @@ func (c *cluster) census() numbers {
 		return slices.Contains([]string{"controllerrevisions.apps", "csistoragecapacities.storage.k8s.io", "events", "events.events.k8s.io", "leases.coordination.k8s.io", "replicasets.apps"}, name)
 	})
 	found := make(numbers)
-	for _, name := range strings.Fields(c.stdout("kubectl", "-n", "shop", "get", strings.Join(types, ","), "-o", "name")) {
+	for name := range strings.FieldsSeq(c.stdout("kubectl", "-n", "shop", "get", strings.Join(types, ","), "-o", "name")) {
 		kind, name, _ := strings.Cut(name, "/")
 		if kind == "pod" && strings.HasPrefix(name, "agent-") { // of the DaemonSet: a node without a kubelet has none after a minute
 			continue

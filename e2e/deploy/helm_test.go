@@ -303,7 +303,7 @@ func sets(values []string) (args []string) {
 func objectsIn(t *testing.T, text string) map[string]any {
 	t.Helper()
 	objects := map[string]any{}
-	for _, document := range strings.Split("\n"+text, "\n---\n") {
+	for document := range strings.SplitSeq("\n"+text, "\n---\n") {
 		var o map[string]any
 		if err := yaml.UnmarshalStrict([]byte(document+"\n"), &o); err != nil {
 			t.Fatalf("%v:\n%s", err, document)

@@ -96,7 +96,7 @@ func TestImagesAreFromScratch(t *testing.T) {
 
 	stages := make(map[string]string) // base of each stage, by name
 	last := ""
-	for _, line := range strings.Split(ofTree(t, r.Dockers[0].Dockerfile), "\n") {
+	for line := range strings.SplitSeq(ofTree(t, r.Dockers[0].Dockerfile), "\n") {
 		words := strings.Fields(line)
 		switch {
 		case len(words) > 1 && words[0] == "FROM" && !strings.HasPrefix(words[1], "--"):

@@ -234,7 +234,7 @@ func (n *node) effectiveSettings() (settings map[string]any) {
 	expect.NoError(n.t, json.Unmarshal([]byte(record), &settings))
 
 	const ofFirstStart = "initial-cluster initial-cluster-state initial-cluster-token member-initialized discovery-srv"
-	for _, key := range strings.Fields("ts max-cpu-set " + ofFirstStart) {
+	for key := range strings.FieldsSeq("ts max-cpu-set " + ofFirstStart) {
 		delete(settings, key)
 	}
 	return settings

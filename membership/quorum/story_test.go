@@ -17,7 +17,7 @@ func cluster(text string) quorum.State {
 		m := quorum.Member{ID: quorum.ID(i + 1), Started: true, Answers: true, CaughtUp: true}
 		name, special, _ := strings.Cut(words, " ")
 		m.Name = name
-		for _, word := range strings.Fields(special) {
+		for word := range strings.FieldsSeq(special) {
 			switch word {
 			case "leader":
 				s.Leader = m.ID

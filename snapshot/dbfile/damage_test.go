@@ -50,8 +50,7 @@ func judge(t testing.TB, snap []byte) verdicts {
 
 // named reports whether an error describes the problem: a CorruptError with a text, or the missing digest.
 func named(err error) bool {
-	var broken *dbfile.CorruptError
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[*dbfile.CorruptError](err); ok {
 		return broken.What != "" && errors.Is(err, dbfile.ErrCorrupt)
 	}
 	return errors.Is(err, dbfile.ErrNoDigest)

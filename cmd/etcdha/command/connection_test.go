@@ -62,7 +62,7 @@ func TestEndpoints(t *testing.T) {
 		{name: "other variables", variables: "ETCDCTL_API=3 ETCDCTL_DISCOVERY_SRV_NAME=events ETCDHA_S3_ENDPOINT=https://s3.example", want: []string{host.DefaultEndpoint}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for _, variable := range strings.Fields(c.variables) {
+			for variable := range strings.FieldsSeq(c.variables) {
 				name, value, _ := strings.Cut(variable, "=")
 				t.Setenv(name, value)
 			}

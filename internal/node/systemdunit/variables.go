@@ -48,7 +48,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 	}
 
 	for _, set := range s.settings["PassEnvironment"] {
-		for _, name := range strings.Fields(set.value) {
+		for name := range strings.FieldsSeq(set.value) {
 			if _, ok := v.Assigned[name]; !ok {
 				v.doubts[name] = name + " is inherited from systemd's environment"
 			}
@@ -56,7 +56,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 	}
 
 	for _, set := range s.settings["UnsetEnvironment"] {
-		for _, name := range strings.Fields(set.value) {
+		for name := range strings.FieldsSeq(set.value) {
 			name, value, hasValue := strings.Cut(name, "=")
 			if !hasValue || v.Assigned[name] == value {
 				delete(v.Assigned, name)

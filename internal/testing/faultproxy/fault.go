@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"strconv"
@@ -122,9 +123,7 @@ func (p *Proxy) damageResponse(w http.ResponseWriter, r *http.Request, fault Fau
 	p.forward.ServeHTTP(answer, r)
 	half := len(answer.body) / 2
 
-	for name, values := range answer.header {
-		w.Header()[name] = values
-	}
+	maps.Copy(w.Header(), answer.header)
 	if r.Method != http.MethodHead {
 		w.Header().Set("Content-Length", strconv.Itoa(len(answer.body)))
 	}

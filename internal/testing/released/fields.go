@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -20,10 +21,8 @@ var (
 )
 
 func fields(name string, of reflect.Type, within []reflect.Type) []string {
-	for _, outer := range within {
-		if outer == of { // a type that contains itself
-			return []string{name + " as above"}
-		}
+	if slices.Contains(within, of) { // a type that contains itself
+		return []string{name + " as above"}
 	}
 	within = append(within, of)
 

@@ -103,7 +103,7 @@ func TestEndpointsLineByLine(t *testing.T) {
 		{"c b a", "|# the old rack||- \"https://c:2379\"|- 'https://b:2379'  # second|- https://a:2379  # first"},
 	} {
 		var servers []string
-		for _, s := range strings.Fields(test.servers) {
+		for s := range strings.FieldsSeq(test.servers) {
 			servers = append(servers, "https://"+s+":2379")
 		}
 		start, end := "    endpoints:   # keep in step with DNS\n", "    caFile: /ca\n"
@@ -231,7 +231,7 @@ func TestEndpointsInBrackets(t *testing.T) {
 		{"[ \"https://a:1\",\n\"https://b:1\"]", "c a", "[ \"https://c:1\",\n\"https://a:1\"]"},
 	} {
 		var servers []string
-		for _, s := range strings.Fields(test.servers) {
+		for s := range strings.FieldsSeq(test.servers) {
 			servers = append(servers, "https://"+s+":1")
 		}
 		for name, wrap := range map[string]func(string) string{

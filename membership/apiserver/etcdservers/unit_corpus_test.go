@@ -3,6 +3,7 @@ package etcdservers
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -77,9 +78,7 @@ func environmentHosts(t testing.TB) []host {
 // with returns the host with another content of one file.
 func (h host) with(name string, data []byte) host {
 	files := fstest.MapFS{}
-	for n, f := range h.files {
-		files[n] = f
-	}
+	maps.Copy(files, h.files)
 	files[strings.TrimPrefix(name, "/")] = &fstest.MapFile{Data: data}
 	h.files = files
 	return h
