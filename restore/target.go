@@ -241,8 +241,9 @@ func (t *target) abort() {
 		_ = os.RemoveAll(dir) // does nothing for ""
 	}
 
+	// Remove the directories that the restore created. Ignore errors: a directory that is not empty must stay.
 	for _, dir := range slices.Backward(t.created) {
-		_ = os.Remove(dir) // fails if the directory is no longer empty
+		_ = os.Remove(dir)
 	}
 	t.created = nil
 
