@@ -16,12 +16,13 @@ import (
 )
 
 // An initializedStore was written by a release beside one member of etcd 3.7: first by its init, then by its daemon, which ran each
-// job once. It has two encrypted backups with runbooks and reports, a log, and the records of the jobs.
+// job once. It has two encrypted backups with runbooks and reports, a log, and the records of the jobs. A change of members may have
+// added a third backup.
 type initializedStore struct {
 	dir             string
 	backups         []storedBackup
-	verified        [3]string // what verify prints for each backup, and for now
-	earlier, newest hashKV    // as the member or that release reported them
+	verified        []string // what verify prints for each backup, and for now
+	earlier, newest hashKV   // as the member or that release reported them
 }
 
 var passedReport = &struct{ Passed bool }{true}
@@ -33,7 +34,7 @@ var initializedBefore = map[string]initializedStore{
 			{ID: "20261228T044202Z-r4-714a", Kind: "ordinary", Revision: 4, Verification: passedReport, Rehearsal: passedReport},
 			{ID: "20261228T044239Z-r13-e1cf", Kind: "ordinary", Revision: 13},
 		},
-		verified: [3]string{"4, all unchanged", "4 keys, revision 13", "2 revisions up to 15"},
+		verified: []string{"4, all unchanged", "4 keys, revision 13", "2 revisions up to 15"},
 		earlier:  hashKV{4200961339, 9, -1}, newest: hashKV{97035062, 15, -1},
 	},
 	"970e4329": {
@@ -42,7 +43,7 @@ var initializedBefore = map[string]initializedStore{
 			{ID: "20261231T064601Z-r6-bf86", Kind: "ordinary", Revision: 6, Verification: passedReport, Rehearsal: passedReport},
 			{ID: "20261231T064642Z-r21-6150", Kind: "ordinary", Revision: 21, Verification: passedReport, Rehearsal: passedReport},
 		},
-		verified: [3]string{"3 keys, revision 6", "6 keys, revision 21", "10 revisions up to 31"},
+		verified: []string{"3 keys, revision 6", "6 keys, revision 21", "10 revisions up to 31"},
 		earlier:  hashKV{1506220256, 9, -1}, newest: hashKV{2861510775, 31, -1},
 	},
 	"7ea32ac5": {
@@ -51,7 +52,7 @@ var initializedBefore = map[string]initializedStore{
 			{ID: "20270101T133416Z-r8-8f4e", Kind: "ordinary", Revision: 8, Verification: passedReport, Rehearsal: passedReport},
 			{ID: "20270101T133501Z-r31-6bfb", Kind: "ordinary", Revision: 31, Verification: passedReport, Rehearsal: passedReport},
 		},
-		verified: [3]string{"3 keys, revision 8", "8 keys, revision 31", "18 revisions up to 49"},
+		verified: []string{"3 keys, revision 8", "8 keys, revision 31", "18 revisions up to 49"},
 		earlier:  hashKV{3384424290, 9, -1}, newest: hashKV{948243699, 49, -1},
 	},
 	"fd3e7400": {
@@ -60,7 +61,7 @@ var initializedBefore = map[string]initializedStore{
 			{ID: "20270102T161639Z-r8-9e38", Kind: "ordinary", Revision: 8, Verification: passedReport, Rehearsal: passedReport},
 			{ID: "20270102T161716Z-r28-fecb", Kind: "ordinary", Revision: 28, Verification: passedReport, Rehearsal: passedReport},
 		},
-		verified: [3]string{"5 keys, revision 8", "10 keys, revision 28", "16 revisions up to 44"},
+		verified: []string{"5 keys, revision 8", "10 keys, revision 28", "16 revisions up to 44"},
 		earlier:  hashKV{3750714685, 9, -1}, newest: hashKV{1797816064, 44, -1},
 	},
 	"17d524a1": {
@@ -69,8 +70,20 @@ var initializedBefore = map[string]initializedStore{
 			{ID: "20270104T141536Z-r10-5d61", Kind: "ordinary", Revision: 10, Verification: passedReport, Rehearsal: passedReport},
 			{ID: "20270104T141602Z-r29-ad64", Kind: "ordinary", Revision: 29, Verification: passedReport, Rehearsal: passedReport},
 		},
-		verified: [3]string{"5 keys, revision 10", "12 keys, revision 29", "6 revisions up to 35"},
+		verified: []string{"5 keys, revision 10", "12 keys, revision 29", "6 revisions up to 35"},
 		earlier:  hashKV{4103923456, 11, -1}, newest: hashKV{2074725892, 35, -1},
+	},
+
+	// The log has a compaction, and the second backup has zeros in its free pages. member update took the third backup.
+	"947a2f31": {
+		dir: storedBefore + "/initialized-947a2f31",
+		backups: []storedBackup{
+			{ID: "20270108T154737Z-r10-760f", Kind: "ordinary", Revision: 10, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20270108T154808Z-r27-49e0", Kind: "ordinary", Revision: 27, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20270108T154819Z-r34-616d", Kind: "ordinary", Revision: 34, ForChange: true},
+		},
+		verified: []string{"6 keys, revision 10", "14 keys, revision 27", "15 keys, revision 34", "3 revisions up to 37"},
+		earlier:  hashKV{1611097570, 16, -1}, newest: hashKV{2516549037, 37, 24},
 	},
 }
 
@@ -107,7 +120,12 @@ func (s initializedStore) open(t *testing.T, store string) {
 	if diff := cmp.Diff(s.backups, backups); diff != "" {
 		t.Errorf("backups (-want +got):\n%s", diff)
 	}
-	for i, id := range []string{first, second, "now"} {
+
+	var moments []string
+	for _, b := range s.backups {
+		moments = append(moments, b.ID)
+	}
+	for i, id := range append(moments, "now") {
 		out := e2etest.MustEtcdha(t, "snapshot", "verify", id, "--endpoints=127.0.0.1:1", store, identity)
 		e2etest.ExpectAll(t, out, "ok    records", s.verified[i])
 	}

@@ -40,7 +40,7 @@ func TestWhatWasStoredBefore(t *testing.T) {
 type storedBackup struct {
 	ID, Kind                string
 	Revision                int
-	Held                    bool
+	Held, ForChange         bool
 	Verification, Rehearsal *struct{ Passed bool }
 }
 
