@@ -86,7 +86,8 @@ loadbalancer.md locks.md membership.md#new-addresses metrics.md openshift.md pow
 apiserver.md#the-agent daemon-config.md external-etcd.md#upgrade first-steps.md kubespray.md#new-hosts recover-by-hand.md
 recover.md#consent recover.md#new-addresses restarts.md#limits restore.md#salvage storage.md#keys-of-the-cluster verification.md
 membership.md#a-removed-host-that-comes-back objects.md recover.md#new-hosts restore.md#restore-a-backup
-certificates.md#limits disasters.md external-etcd.md init.md membership.md permissions.md recover.md salvage.md`
+certificates.md#limits disasters.md external-etcd.md init.md membership.md permissions.md recover.md salvage.md
+control-plane-nodes.md#add-two-nodes disasters.md#two-clusters drill.md restore.md#what-the-check-proves statefulset.md`
 
 func TestNamedPagesExist(t *testing.T) {
 	for target := range strings.FieldsSeq(namedByReleases) {
