@@ -15,13 +15,13 @@ const shortCommit = 7
 var (
 	commitSpan = regexp.MustCompile("`([0-9a-f]{7,40})`")
 
-	// linkTarget matches the part of a link that a reader does not see. A link to a section of upgrade.md has a commit there.
+	// linkTarget matches the part of a link that a reader does not see. A link to a section of the changelog has a commit there.
 	linkTarget = regexp.MustCompile(`\]\([^)]*\)`)
 )
 
 // The other pages describe the present. Only somebody who upgrades, or reads an old store, needs to know a commit.
 func TestOnlyPagesAboutOldReleasesNameCommits(t *testing.T) {
-	aboutOldReleases := []string{"docs/upgrade.md", "docs/store-format.md"}
+	aboutOldReleases := []string{"CHANGELOG.md", "docs/store-format.md"}
 	releases, commits := listOfReleases(t)
 
 	for _, page := range manual.Pages(t) {
@@ -36,6 +36,17 @@ func TestOnlyPagesAboutOldReleasesNameCommits(t *testing.T) {
 			if strings.Contains(text, commit[:shortCommit]) {
 				t.Errorf("%s names the commit %s; move that fact to %s", page, commit, strings.Join(aboutOldReleases, " or "))
 			}
+		}
+	}
+}
+
+// A reader takes the steps in the sections above that of their commit, so each released commit needs a section.
+func TestChangelogHasEveryRelease(t *testing.T) {
+	_, commits := listOfReleases(t)
+
+	for _, commit := range commits {
+		if err := manual.Find(tree, "CHANGELOG.md#"+commit); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func Pages(t testing.TB) []string {
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no pages found: %v", err)
 	}
-	return append(found, "README.md", "CONTRIBUTING.md", "SECURITY.md")
+	return append(found, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md")
 }
 
 // Read returns the blocks of a page. Its path is relative to the repository, such as "docs/backup.md".
