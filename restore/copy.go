@@ -17,7 +17,7 @@ import (
 // All members have the same db, so CopyMember copies the db without verifying it again. If the file system can share
 // blocks between files, as XFS and Btrfs can, the copy takes no time and no space.
 //
-// o describes the other member and must include the cluster token. Options that concern the snapshot have no effect.
+// o describes the other member and must have the token of the [Result]. Options that concern the snapshot have no effect.
 func CopyMember(ctx context.Context, dataDir string, o Options) error {
 	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	if o.Token == "" {
@@ -28,7 +28,7 @@ func CopyMember(ctx context.Context, dataDir string, o Options) error {
 	if err != nil {
 		return err
 	}
-	if err := p.makeCluster(nil); err != nil {
+	if err := p.makeCluster(); err != nil {
 		return err
 	}
 

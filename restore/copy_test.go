@@ -17,15 +17,15 @@ import (
 func memberOf(t testing.TB, name, host string) restore.Options {
 	o := options(filepath.Join(t.TempDir(), "data"), threeMembers)
 	o.Name, o.PeerURLs, o.Token = name, []string{"https://" + host + ":2380"}, "copies"
-	o.BumpRevision, o.MarkCompacted = 1000, true
+	raise(&o, 1000)
 	return o
 }
 
 func TestCopiedMemberEqualsRestoredOne(t *testing.T) {
 	good := newSnapshot(t)
 	first := memberOf(t, "m1", "10.0.0.1")
-	mustRestore(t, good, first)
 	copied, restored := memberOf(t, "m2", "10.0.0.2"), memberOf(t, "m2", "10.0.0.2")
+	copied.Token = mustRestore(t, good, first).Token
 	if err := restore.CopyMember(t.Context(), first.DataDir, copied); err != nil {
 		t.Fatal(err)
 	}

@@ -23,13 +23,15 @@ type Moment func(ctx context.Context, db *dbfile.File) (revision int64, err erro
 // CutSnapshot rolls a snapshot back to an earlier moment, and writes the result to w as a db with a digest trailer. A
 // nil Moment selects the newest revision. dir must have space for a temporary file as large as the db.
 func CutSnapshot(ctx context.Context, in Input, at Moment, dir string, w io.Writer) (*dbfile.Report, error) {
-	return BumpSnapshot(ctx, in, at, 0, dir, w)
+	return BumpSnapshot(ctx, in, at, func(int64) uint64 { return 0 }, dir, w)
 }
 
-// BumpSnapshot is like [CutSnapshot], but also raises the revision by the given amount, and marks all earlier revisions as
-// compacted. Both changes stay in effect even if another tool restores the snapshot. The returned report describes the db
-// before its revision was raised.
-func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir string, w io.Writer) (*dbfile.Report, error) {
+// BumpSnapshot is like [CutSnapshot], but also raises the revision, and marks all earlier revisions as compacted. bumpFor gets the
+// db's revision and returns the amount. Both changes stay in effect even if another tool restores the snapshot. The returned
+// report describes the db before its revision was raised.
+func BumpSnapshot(
+	ctx context.Context, in Input, at Moment, bumpFor func(revision int64) uint64, dir string, w io.Writer,
+) (*dbfile.Report, error) {
 	ctx = diskspace.Temporary(ctx)
 	throwaway.Sweep(dir) // remove the leftovers of killed processes
 	work, err := throwaway.NewDir(dir)
@@ -52,7 +54,7 @@ func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir strin
 		}
 	}
 
-	if by > 0 {
+	if by := bumpFor(report.CurrentRevision()); by > 0 {
 		if err := bumpFile(path, report.CurrentRevision(), by); err != nil {
 			return nil, err
 		}

@@ -195,7 +195,7 @@ func TestRestoreAtARevision(t *testing.T) {
 	at := func(moment restore.Moment, name string) *restore.Result {
 		o := options(filepath.Join(t.TempDir(), "data"), threeMembers)
 		o.Token, o.Moment, o.Name, o.PeerURLs = "", moment, name, []string{"https://10.0.0." + name[1:] + ":2380"}
-		o.BumpRevision, o.MarkCompacted = 1000, true
+		raise(&o, 1000)
 		return mustRestore(t, snap, o)
 	}
 	first, second := at(atRevision(5), "m1"), at(atRevision(5), "m2")

@@ -100,8 +100,15 @@ func options(dataDir, cluster string) restore.Options {
 	return restore.Options{
 		Name: "m1", DataDir: dataDir, InitialCluster: cluster, Token: "fresh",
 		PeerURLs: []string{strings.TrimPrefix(oneMember, "m1=")},
-		NoSync:   true,
+		NoSync:   true, KeepRevision: true,
 	}
+}
+
+// raise sets the bump of a restore.
+func raise(o *restore.Options, by uint64) {
+	o.KeepRevision = false
+	o.BumpRevision = by
+	o.MarkCompacted = true
 }
 
 func mustRestore(t testing.TB, snap []byte, o restore.Options) *restore.Result {

@@ -47,10 +47,10 @@ func TestRestoreEqualsEtcdutl(t *testing.T) {
 		{"one member, synced to the disk", good, func(o *restore.Options) { o.NoSync = false }},
 		{"three members", good, func(o *restore.Options) { o.InitialCluster = threeMembers }},
 		{"the WAL elsewhere", good, func(o *restore.Options) { o.WALDir = filepath.Join(filepath.Dir(o.DataDir), "disk", "wal") }},
-		{"a bump", good, func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = restore.KubernetesBump, true }},
+		{"a bump", good, func(o *restore.Options) { raise(o, restore.KubernetesBump) }},
 		{"three members, a bump, the WAL elsewhere", good, func(o *restore.Options) {
 			o.InitialCluster = threeMembers
-			o.BumpRevision, o.MarkCompacted = 1000, true
+			raise(o, 1000)
 			o.WALDir = filepath.Join(filepath.Dir(o.DataDir), "disk", "wal")
 		}},
 		{"a copy of a live db", dbtest.Unseal(good), func(o *restore.Options) { o.SkipHashCheck = true }},
@@ -62,6 +62,7 @@ func TestRestoreEqualsEtcdutl(t *testing.T) {
 			theirs := options(filepath.Join(t.TempDir(), "data"), oneMember)
 			test.change(&theirs)
 			result := mustRestore(t, test.snap, ours)
+			theirs.Token = result.Token
 			etcdutl(t, test.snap, theirs)
 
 			got, want := names(filepath.Dir(ours.DataDir)), names(filepath.Dir(theirs.DataDir))

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"syscall"
 	"time"
 
@@ -22,8 +21,6 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // firstTerm is the raft term of the entries that bootstrap a cluster.
@@ -96,14 +93,6 @@ func (p *plan) replaceMembers(be backend.Backend) error {
 	p.cluster.SetBackend(members)
 	for _, m := range p.cluster.Members() {
 		p.cluster.AddMember(m, membership.ApplyBoth)
-	}
-	return nil
-}
-
-func checkBump(revision int64, by uint64) error {
-	if by > math.MaxInt64-uint64(revision) {
-		return fail.WithHint(fail.Usagef("--bump-revision %d is too large", by), "for Kubernetes, an increase of %d is enough",
-			int64(KubernetesBump))
 	}
 	return nil
 }

@@ -42,11 +42,11 @@ func TestInvalidCluster(t *testing.T) {
 		{"a member that advertises nothing", change(func(o *restore.Options) { o.PeerURLs = nil }), "--initial-advertise-peer-urls: no valid URLs", ""},
 		{"a member that advertises no URL", change(func(o *restore.Options) { o.PeerURLs = []string{"10.0.0.1"} }), "--initial-advertise-peer-urls: ", ""},
 		{"a bump that is not marked", change(func(o *restore.Options) { o.BumpRevision = 1000 }),
-			"--bump-revision and --mark-compacted must be used together", "--kubernetes sets both"},
-		{"a bump beyond all revisions", change(func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = math.MaxInt64-6, true }),
-			"is too large", "for Kubernetes, an increase of 1000000000 is enough"},
+			"exactly if it raises the revision", "omit --mark-compacted"},
+		{"a bump beyond all revisions", change(func(o *restore.Options) { raise(o, math.MaxInt64-6) }),
+			"is too large", "omit --bump-revision"},
 		{"a mark without a bump", change(func(o *restore.Options) { o.MarkCompacted = true }),
-			"--bump-revision and --mark-compacted must be used together", "--kubernetes sets both"},
+			"exactly if it raises the revision", "omit --mark-compacted"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -112,8 +112,8 @@ func TestTheSameRestoreOnEachHostMakesOneCluster(t *testing.T) {
 	seen := map[string]string{first.Token: "the first"}
 	for name, other := range map[string]*restore.Result{
 		"another snapshot":   result(newSnapshotOf(t, "other"), "m1", nil),
-		"a bump":             result(snap, "m1", func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = 1000, true }),
-		"another bump":       result(snap, "m1", func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = 1001, true }),
+		"a bump":             result(snap, "m1", func(o *restore.Options) { raise(o, 1000) }),
+		"another bump":       result(snap, "m1", func(o *restore.Options) { raise(o, 1001) }),
 		"a member less":      result(snap, "m1", func(o *restore.Options) { o.InitialCluster = oneMember }),
 		"another member":     result(snap, "m1", func(o *restore.Options) { o.InitialCluster = strings.Replace(threeMembers, "m3", "m4", 1) }),
 		"another peer URL":   result(snap, "m1", func(o *restore.Options) { o.InitialCluster = strings.Replace(threeMembers, "0.3:", "0.4:", 1) }),

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/config"
@@ -28,22 +29,6 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
-
-// KubernetesBump is the revision bump that etcd's documentation recommends for
-// Kubernetes. Revisions must never go back, or informers miss events. No cluster writes a
-// billion revisions between a snapshot and its restore.
-const KubernetesBump = 1_000_000_000
-
-// KubernetesBumpAbove returns a bump that raises a snapshot's revision above the highest revision that the cluster is
-// known to have had. [KubernetesBump] is not enough if an earlier restore of the same snapshot has already bumped the
-// cluster.
-//
-// The result is a multiple of KubernetesBump, so that all hosts compute the same bump even if a backup is added in the meantime.
-func KubernetesBumpAbove(revision, highest int64) uint64 {
-	const margin = KubernetesBump / 2 // allows for writes after the last backup
-	ahead := max(1, highest+margin-revision)
-	return uint64((ahead + KubernetesBump - 1) / KubernetesBump * KubernetesBump)
-}
 
 // Input supplies the snapshot to restore, in the form in which an etcd member streams it.
 type Input struct {
@@ -68,13 +53,11 @@ type Options struct {
 	WALDir         string // defaults to member/wal in DataDir
 	InitialCluster string // for example "m1=https://10.0.0.1:2380,m2=..."
 
-	// Token is the new cluster's token, which must differ from the old cluster's token. If it is empty, it is derived
-	// from the snapshot, the bump and the members.
-	Token string
-
-	// RestoreID is arbitrary text that is mixed into the derived token, so that different ids create different
-	// clusters. It is ignored if Token is set.
-	RestoreID string
+	// Token and RestoreID are arbitrary texts that all members must share. The new cluster's token, and so its ids, are derived
+	// from them, from the snapshot, the bump and the members. For a single member, the time counts too.
+	//
+	// With KeepRevision and without a RestoreID, a Token is used as it is, which gives the ids that etcdutl gives.
+	Token, RestoreID string
 
 	PeerURLs []string
 
@@ -90,13 +73,27 @@ type Options struct {
 	// If SetAside is set, DataDir may contain a stopped member and other files. Otherwise, such a directory is refused.
 	SetAside string
 
-	// CheckVersion, if not nil, is called with the storage version of the verified db. An error aborts the restore
-	// before any old data is moved.
-	CheckVersion func(storage string) error
+	// Approve, if not nil, is called with the report of the verified db. An error aborts the restore before any old data is moved.
+	Approve func(*dbfile.Report) error
 
-	SkipHashCheck bool // accept a db without a digest trailer, such as a copy from a data directory
+	// By default, a restore raises the revision above all that clients can have seen, and marks the history as compacted.
+	// BumpRevision and MarkCompacted, which go together, set the amount. A single member gets more if its old data needs that.
 	BumpRevision  uint64
 	MarkCompacted bool
+
+	// KeepRevision keeps the revision and the history of the snapshot. Clients that watch the old cluster may then miss writes.
+	KeepRevision bool
+
+	// HighestRevision is the highest revision in the cluster's backups, or 0 if unknown. All members must have the same value.
+	HighestRevision int64
+
+	// HostDataDir is the data directory that this host's etcd has used so far, or "". The restore does not repeat the revisions
+	// and the ids of the data there and in DataDir. For several members, it returns a [*RepeatError] if it would.
+	HostDataDir string
+
+	Now func() time.Time // defaults to time.Now
+
+	SkipHashCheck bool // accept a db without a digest trailer, such as a copy from a data directory
 	NoSync        bool // skip every fsync; only for data that this process will remove
 
 	// Owner, if not nil, gets the restored files. The restore fails if it cannot give them to that user.
@@ -146,8 +143,8 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 	defer target.abort()
 
 	report, digest, err := p.writeDB(ctx, in, target.dbPath())
-	if err == nil && p.CheckVersion != nil {
-		err = p.CheckVersion(report.StorageVersion)
+	if err == nil && p.Approve != nil {
+		err = p.Approve(report)
 	}
 	if err != nil {
 		return nil, err
@@ -159,10 +156,7 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 		}
 	}
 
-	if err := p.makeCluster(digest); err != nil {
-		return nil, err
-	}
-	if err := checkBump(report.Revision, p.BumpRevision); err != nil {
+	if err := p.chooseIdentity(ctx, report.Revision, digest); err != nil {
 		return nil, err
 	}
 	revision := report.Revision + int64(p.BumpRevision)
@@ -181,9 +175,9 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 }
 
 func newPlan(o Options) (*plan, error) {
-	if (o.BumpRevision > 0) != o.MarkCompacted {
-		return nil, fail.WithHint(fail.Usagef("--bump-revision and --mark-compacted must be used together"),
-			"--bump-revision raises the revision, and --mark-compacted forces watchers to restart; --kubernetes sets both")
+	if (o.BumpRevision > 0) != o.MarkCompacted || o.KeepRevision && o.MarkCompacted {
+		return nil, fail.WithHint(fail.Usagef("a restore marks the history as compacted exactly if it raises the revision"),
+			"omit --mark-compacted")
 	}
 	if o.Name == "" {
 		return nil, fail.Usagef("a member needs a --name")
@@ -217,16 +211,29 @@ func newPlan(o Options) (*plan, error) {
 	if o.fsync == nil {
 		o.fsync = atomicfile.Sync
 	}
+	if o.Now == nil {
+		o.Now = time.Now //nolint:forbidigo // the documented default
+	}
 
 	return &plan{Options: o, members: members}, nil
 }
 
-// makeCluster computes the ids of the new cluster, which depend on its token and members.
-func (p *plan) makeCluster(digest []byte) (err error) {
-	if p.Token == "" {
-		p.Token = p.defaultToken(digest)
+// chooseIdentity sets the bump and the ids of the new cluster. revision and digest are those of the db.
+func (p *plan) chooseIdentity(ctx context.Context, revision int64, digest []byte) error {
+	served := p.servedData(ctx)
+	if err := p.chooseBump(revision, served); err != nil {
+		return err
 	}
 
+	p.Token = p.chooseToken(digest)
+	if err := p.makeCluster(); err != nil {
+		return err
+	}
+	return p.checkNotRepeated(revision, served)
+}
+
+// makeCluster computes the ids of the new cluster, which depend on its token and members.
+func (p *plan) makeCluster() (err error) {
 	p.cluster, err = membership.NewClusterFromURLsMap(zap.NewNop(), p.Token, p.members)
 	if err != nil {
 		return fail.As(fail.ErrUsage, err)

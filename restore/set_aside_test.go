@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // oldFiles returns the paths of the files that makeTree has created below root.
@@ -116,7 +117,7 @@ func TestOldWALReturnsIfTheMemberCannotBePlaced(t *testing.T) {
 func TestRefusedVersionLeavesTheOldMember(t *testing.T) {
 	root, o := startFrom(t, []string{"etcd/member/snap/db"}, "etcd", "")
 	o.SetAside = "old"
-	o.CheckVersion = func(string) error { return errBroken }
+	o.Approve = func(*dbfile.Report) error { return errBroken }
 	before := tree(root)
 
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), o)

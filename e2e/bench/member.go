@@ -81,7 +81,7 @@ func (m *member) restore(ctx context.Context, db string) error {
 	own := m.cluster.Members[0]
 	_, err = restore.Restore(ctx, restore.FileInput(f, fi.Size()), restore.Options{
 		Name: own.Name, DataDir: own.DataDir, InitialCluster: m.cluster.InitialCluster(), Token: m.cluster.Token(),
-		PeerURLs: []string{own.PeerURL}, SkipHashCheck: true,
+		PeerURLs: []string{own.PeerURL}, SkipHashCheck: true, KeepRevision: true,
 	})
 	return err
 }

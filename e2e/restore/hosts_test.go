@@ -40,10 +40,6 @@ func TestOneRestoreLineOnThreeHosts(t *testing.T) {
 		}
 		out := runIn(t, host, e2etest.Tool("etcdha"), "snapshot", "restore", file, "--name="+name, "--initial-cluster="+strings.Join(initial, ","),
 			"--initial-advertise-peer-urls="+peers[name], "--data-dir=etcd")
-		if !strings.Contains(out, "stop the earlier cluster first.\nBoth clusters have the same cluster id and member ids.\n"+
-			"To get different ids, choose a new --restore-id") {
-			t.Errorf("no warning about a second restore:\n%s", out)
-		}
 		clusters[regexp.MustCompile(`of cluster ([0-9a-f]+)`).FindStringSubmatch(out)[1]] = true
 		e2etest.StartEtcd(t, host, append(e2etest.PrintedFlags(t, out, name), "--listen-client-urls="+clients[name], "--advertise-client-urls="+clients[name]))
 	}

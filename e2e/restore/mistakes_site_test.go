@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
@@ -148,10 +149,12 @@ func readMember(ctx context.Context, client *clientv3.Client) (map[string]string
 
 	keys := make(map[string]string)
 	for _, kv := range got.Kvs {
-		keys[string(kv.Key)] = fmt.Sprintf("%d %s", kv.ModRevision, kv.Value)
+		keys[string(kv.Key)] = describe(kv)
 	}
 	return keys, got.Header, nil
 }
+
+func describe(kv *mvccpb.KeyValue) string { return fmt.Sprintf("%d %s", kv.ModRevision, kv.Value) }
 
 // read waits until a member serves, and returns its keys.
 func (s *site) read(h *siteHost) (keys map[string]string) {
@@ -253,10 +256,13 @@ func (s *site) restoreLine(h *siteHost, file savedFile, dataDir, flags string) s
 		file.path, dataDir, h.name, h.peerURL, s.initialCluster(), flags)
 }
 
-// bumpFlags returns the flags that raise the revision, or none. A restore for Kubernetes always has them.
+// keepRevisions is the flag with which a restore does not raise the revision.
+const keepRevisions = " --bump-revision 0"
+
+// bumpFlags returns flags that concern the revision, or none. A restore for Kubernetes never keeps the revisions.
 func (s *site) bumpFlags() string {
 	if s.isKubernetes {
-		return " --kubernetes --apiserver-stopped"
+		return pick(s.random, "", " --kubernetes --apiserver-stopped")
 	}
-	return pick(s.random, "", "", " --bump-revision 1000000000 --mark-compacted")
+	return pick(s.random, "", keepRevisions, " --bump-revision 1000000000 --mark-compacted")
 }

@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
-	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
@@ -32,6 +31,8 @@ var mistakes = []struct {
 	play func(*attempt)
 }{
 	{"none", func(a *attempt) { a.restoreAll() }},
+	{"no members are named", (*attempt).restoreWithoutMembers},
+	{"a second restore, and an old member returns", func(a *attempt) { a.restoreTwice(a.restoreWhileOneIsOff) }},
 	{"each host has its own file", func(a *attempt) {
 		for i, h := range a.hosts {
 			a.fileOf[h] = a.files[i]
@@ -59,6 +60,10 @@ var mistakes = []struct {
 	{"none, but prepared while the cluster serves", (*attempt).prepareWhileServing},
 	{"one host is started beside a quorum", (*attempt).startBesideQuorum},
 	{"none, but the last host is late", (*attempt).restoreLastHostLate},
+	{"the line of the guide, twice at once", (*attempt).restoreAtOnce},
+	{"the line of the guide, and an old member returns", func(a *attempt) { a.restoreWhileOneIsOff(a.guideLine()) }},
+	{"a second restore", func(a *attempt) { a.restoreTwice(a.restoreAllAgain) }},
+	{"three restores of one member", (*attempt).restoreOneMemberRepeatedly},
 	{"several at once", func(a *attempt) {
 		a.fileOf[a.anyHost()] = pick(a.random, a.files...)
 		if a.random.IntN(2) == 0 {
@@ -73,10 +78,10 @@ var mistakes = []struct {
 // TestRandomMistakes restores three hosts by hand, with people's mistakes. Its oracle reads every member with etcd's client.
 //
 // restore check ends with 0 exactly if all members are one cluster that began with the snapshot's data. Following the printed
-// lines never loses a write that the quorum has.
+// lines never loses a write that the quorum has. A client watches throughout, and misses nothing without an error.
 func TestRandomMistakes(t *testing.T) {
 	t.Parallel()
-	stories := rounds.Of(2*len(mistakes), 4)
+	stories := rounds.Of(2*len(mistakes), 6)
 	if *mistakeStories > 0 {
 		stories = *mistakeStories
 	}
@@ -101,12 +106,16 @@ type attempt struct {
 	keepsOld                map[*siteHost]bool      // the etcd is not pointed at the restored directory
 	leftOut, withOtherToken *siteHost
 
-	isCompacted bool // since the restore
+	watcher     *watcher
+	lastPrinted string // the output of the last restore in place
+	isCompacted bool   // since the restore
 }
 
 func newAttempt(t *testing.T, seed uint64) *attempt {
 	a := &attempt{site: newSite(t, rand.New(rand.NewPCG(seed, 0))), fileOf: map[*siteHost]savedFile{}, keepsOld: map[*siteHost]bool{}}
 	a.files = a.saveFiles(len(a.hosts))
+	a.watcher = a.startWatcher()
+	a.untilWatcherHasAll(a.hosts[0])
 	a.intended = pick(a.random, a.files...)
 	a.flags = a.bumpFlags() + pick(a.random, "", " --initial-cluster-token new", " --initial-cluster-token "+oldToken)
 
@@ -146,12 +155,12 @@ func (a *attempt) restoreFirst() (printed string) {
 // restoreOther types the line that the first host has printed for h.
 func (a *attempt) restoreOther(h *siteHost, printed string) (output string) {
 	a.t.Helper()
-	line := regexp.MustCompile(`(?m)^  etcdha restore .* --name ` + h.name + ` .*$`).FindString(printed)
+	line := printedLineOf(h, printed)
 	if line == "" {
 		a.t.Fatalf("no line for %s:\n%s", h.name, printed)
 	}
 
-	if a.isKubernetes {
+	if strings.Contains(line, " --kubernetes") {
 		line += " --apiserver-stopped" // another test may run one
 	}
 	switch h {
@@ -208,7 +217,12 @@ func (a *attempt) judge() {
 
 	a.untilAllServe()
 	a.check(fault)
+	if fault == nil && !a.keepsRevisions() {
+		a.untilWatcherHasAll(h)
+	}
 }
+
+func (a *attempt) keepsRevisions() bool { return strings.Contains(a.flags, keepRevisions) }
 
 // readMembers is the oracle. It waits until each member that can get a quorum serves or has exited. fault is nil if all members
 // are one cluster with the keys of the intended file.
@@ -244,13 +258,8 @@ func (a *attempt) readMembers() (serving []*siteHost, fault error) {
 
 // canServe reports whether the etcd of h runs, and another one may have the same cluster id.
 func (a *attempt) canServe(h *siteHost) bool {
-	clusterOf := func(h *siteHost) uint64 {
-		owner, _ := datadir.In(filepath.Join(h.dir, h.dataDir)).Owner() // 0 until etcd has bootstrapped
-		return owner.Cluster
-	}
-
 	return !hasEnded(h.etcd) && slices.ContainsFunc(a.hosts, func(other *siteHost) bool {
-		mayBeSame := clusterOf(other) == clusterOf(h) || clusterOf(other) == 0 || clusterOf(h) == 0
+		mayBeSame := a.clusterOf(other) == a.clusterOf(h) || a.clusterOf(other) == 0 || a.clusterOf(h) == 0
 		return other != h && !hasEnded(other.etcd) && mayBeSame
 	})
 }
@@ -265,8 +274,7 @@ func (a *attempt) check(fault error) {
 	a.t.Logf("restore check: exit %d\n%s%s", code, stdout, stderr)
 
 	// A compaction can remove all traces of an older file, unless the restore has raised the revision. The check must say so.
-	isBumped := a.isKubernetes || strings.Contains(a.flags, "--bump-revision")
-	isAtLimit := a.isCompacted && !isBumped && originUnknown.MatchString(stdout)
+	isAtLimit := a.isCompacted && a.keepsRevisions() && originUnknown.MatchString(stdout)
 	if fault != nil && isAtLimit {
 		return
 	}
@@ -340,7 +348,7 @@ func (a *attempt) restoreBesideQuorum() {
 // startBesideQuorum ignores what the restore of one member prints, and starts that member with its old ids. After an election, it
 // applies the whole raft log to the snapshot. The person then follows the lines of member status.
 func (a *attempt) startBesideQuorum() {
-	lost, _ := a.loseOneAndRestoreIt(a.bumpFlags() + " --initial-cluster-token " + oldToken)
+	lost, _ := a.loseOneAndRestoreIt(keepRevisions + " --initial-cluster-token " + oldToken)
 	a.stopAll()
 	for _, h := range a.hosts[:2] {
 		a.start(h)

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,25 +30,19 @@ func TestRunningWatchers(t *testing.T) {
 	watch := g.client.Watch(ctx, "route", clientv3.WithRev(g.put("seen")))
 	<-watch
 
-	// By default, the watcher misses two writes without an error, and then goes on.
-	warning := g.restore(file)
+	// If the revisions are kept, the watcher misses two writes without an error, and then goes on.
+	g.restore(file, "--bump-revision=0")
 	g.put("missed")
 	g.put("missed")
 	g.put("seen again")
 	if r := <-watch; len(r.Events) == 0 || string(r.Events[0].Kv.Value) != "seen again" {
-		t.Fatalf("after a plain restore, the watcher got %v, %v", r.Events, r.Err())
+		t.Fatalf("after a restore that keeps the revisions, the watcher got %v, %v", r.Events, r.Err())
 	}
 
-	// With the flags that the restore has named, it learns that it has to read again.
-	flags := regexp.MustCompile(`--bump-revision \d+ --mark-compacted`).FindString(warning)
-	if flags == "" {
-		t.Fatalf("the restore names no flags:\n%s", warning)
-	}
-	if said := g.restore(file, strings.Fields(flags)...); strings.Contains(said, "miss writes") {
-		t.Errorf("a raised revision has a warning:\n%s", said)
-	}
+	// By default, it learns that it has to read again.
+	g.restore(file)
 	if r := <-watch; !errors.Is(r.Err(), rpctypes.ErrCompacted) {
-		t.Fatalf("after a restore with %s, the watcher got %v, %v", flags, r.Events, r.Err())
+		t.Fatalf("after a plain restore, the watcher got %v, %v", r.Events, r.Err())
 	}
 }
 
@@ -79,19 +71,14 @@ func (g *gateway) start(dataDir string) {
 	e2etest.UntilItServes(g.t, g.client)
 }
 
-// restore replaces the member by one that is restored from a file, and returns the warnings of the restore.
-func (g *gateway) restore(file string, flags ...string) string {
+// restore replaces the member by one that is restored from a file.
+func (g *gateway) restore(file string, flags ...string) {
 	_ = g.etcd.Process.Kill()
 	_ = g.etcd.Wait()
 
 	dataDir := g.t.TempDir()
-	_, stderr, code := e2etest.Etcdha(g.t, append(e2etest.With([]string{"restore", file}, flags...), g.memberFlags(dataDir)...)...)
-	if code != 0 {
-		g.t.Fatalf("exit code %d\n%s", code, stderr)
-	}
-
+	e2etest.MustEtcdha(g.t, append(e2etest.With([]string{"restore", file}, flags...), g.memberFlags(dataDir)...)...)
 	g.start(dataDir)
-	return stderr
 }
 
 func (g *gateway) put(value string) (revision int64) {

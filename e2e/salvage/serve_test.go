@@ -30,7 +30,7 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 	dir := filepath.Join(filepath.Dir(file), "restored")
 	defer func() { expect.NoError(c.t, os.RemoveAll(dir)) }()
 	const peer = "http://127.0.0.1:0"
-	o := restore.Options{Name: "m", DataDir: dir, InitialCluster: "m=" + peer, PeerURLs: []string{peer}, NoSync: true}
+	o := restore.Options{Name: "m", DataDir: dir, InitialCluster: "m=" + peer, PeerURLs: []string{peer}, NoSync: true, KeepRevision: true}
 	if _, err := restore.Restore(ctx, restore.FileInput(bytes.NewReader(data), int64(len(data))), o); err != nil {
 		return err
 	}

@@ -38,21 +38,28 @@ const localTimeout = 2 * time.Second
 // Answers returns an error if the member at a local endpoint does not serve clients. A member that denies the request
 // counts as serving.
 func (c Config) Answers(ctx context.Context, endpoint string) error {
+	_, err := c.MembersAt(ctx, endpoint)
+	return err
+}
+
+// MembersAt is like [Config.Answers], but also returns the member's list of its cluster. The list is nil if the member denies
+// the request.
+func (c Config) MembersAt(ctx context.Context, endpoint string) (*pb.MemberListResponse, error) {
 	client, err := c.Dial(endpoint)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer client.Close()
 
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 
-	// MemberList needs neither quorum nor permissions.
-	_, err = pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+	// MemberList needs no quorum.
+	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
-		return nil
+		return list, nil
 	}
-	return Explain(endpoint, err)
+	return nil, Explain(endpoint, err)
 }
 
 // IsTimeout reports whether a request has run out of time.

@@ -37,7 +37,7 @@ func TestCompareRestored(t *testing.T) {
 		"keys are missing": {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 7}, []string{"mismatch keys 100 are missing"}},
 		"leases have ended": {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 6},
 			[]string{"not-comparable keys 100 are missing, because leases have expired"}},
-		"not raised": {Cluster{Members: three, revision: 1010, keys: 500}, []string{"mismatch revision restore again with --kubernetes"}},
+		"not raised": {Cluster{Members: three, revision: 1010, keys: 500}, []string{"mismatch revision restore again, without --bump-revision"}},
 		"another cluster": {Cluster{Members: three, revision: 12, keys: 500},
 			[]string{"mismatch revision was not restored from the snapshot"}},
 		"a member is down":   {Cluster{Members: observed(t, "m1 leader\nm2\nm3 stopped"), revision: bump + 1000, keys: 500}, []string{"mismatch voters 2 of 3 healthy"}},
@@ -67,10 +67,10 @@ func TestCompareRestored(t *testing.T) {
 func TestAnotherNumberOfKeysIsExplained(t *testing.T) {
 	s := Snapshot{revision: 70, keys: 9}
 	for cluster, want := range map[*Cluster]string{
-		{revision: 87, keys: 7}:  "17 writes since the restore can explain the difference (deletions, expired leases)",
-		{revision: 87, keys: 9}:  "17 writes since the restore",
-		{revision: 87, keys: 12}: "17 writes since the restore can explain the difference",
-		{revision: 70, keys: 12}: "0 writes since the restore",
+		{revision: 87, keys: 7}:  "later writes can explain the difference (deletions, expired leases)",
+		{revision: 87, keys: 9}:  "9 in the snapshot",
+		{revision: 87, keys: 12}: "later writes can explain the difference",
+		{revision: 70, keys: 12}: "9 in the snapshot",
 	} {
 		if got := s.compareKeys(cluster).Detail; !strings.HasSuffix(got, want) {
 			t.Errorf("%q does not end with %q", got, want)

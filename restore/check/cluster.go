@@ -16,6 +16,7 @@ import (
 type Cluster struct {
 	Members  *membership.Observation
 	Status   *pb.StatusResponse // nil if no member has caught up
+	endpoint string             // of the member that Status describes
 	revision int64
 	keys     int64
 	leases   int
@@ -60,6 +61,7 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 	}
 
 	cluster.Status = (*pb.StatusResponse)(status)
+	cluster.endpoint = endpoint
 	cluster.revision = all.Header.Revision
 	cluster.keys = all.Count
 	cluster.leases = len(leases.Leases)

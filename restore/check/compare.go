@@ -70,21 +70,21 @@ func (s *Snapshot) compareRevision(revision int64) snapshot.Check {
 		check.Detail += ": this cluster was not restored from the snapshot"
 	case s.Kubernetes && revision < max(s.highest, s.revision+bumpThreshold):
 		check.Verdict = snapshot.Mismatch
-		check.Detail += ": the revision was not bumped, so controllers and kubelets will miss changes; restore again with --kubernetes"
+		check.Detail += ": the revision was not bumped, so controllers and kubelets will miss changes; restore again, without --bump-revision"
 	}
 	return check
 }
 
-// countKeys reports the number of keys in the cluster and in the snapshot, and the number of writes between them.
-func (s *Snapshot) countKeys(cluster *Cluster, writes int64) snapshot.Check {
-	return snapshot.Check{Name: "keys", Verdict: snapshot.Match,
-		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", cluster.keys, s.keys, writes)}
+// countKeys reports the number of keys in the cluster and in the snapshot.
+func (s *Snapshot) countKeys(cluster *Cluster) snapshot.Check {
+	return snapshot.Check{Name: "keys", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d now, %d in the snapshot", cluster.keys, s.keys)}
 }
 
 // compareKeys compares the number of keys. Each write since the restore may have added or removed a key.
 func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
-	writes := max(0, cluster.revision-s.revision) % restore.KubernetesBump
-	check := s.countKeys(cluster, writes)
+	// After a restore by hand, this number also has a part of the bump, so it is not printed.
+	writes := max(0, cluster.revision-s.revision) % restore.RecoveryBumpStep
+	check := s.countKeys(cluster)
 
 	// A restore that raises (bumps) the revision leaves one marker record without a key in the db. The snapshot's key
 	// count includes such a record, so allow for one missing key.
@@ -101,7 +101,7 @@ func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
 			check.Verdict = snapshot.Mismatch
 		}
 	} else if missing != 0 && writes > 0 {
-		check.Detail += " can explain the difference"
+		check.Detail += "; later writes can explain the difference"
 		if missing > 0 {
 			check.Detail += " (deletions, expired leases)"
 		}

@@ -65,14 +65,15 @@ func (s *Snapshot) readOrigin(ctx context.Context, live *snapshot.Verification) 
 
 	ids, err := live.DB.RemovedMembers(ctx)
 	ids = append(ids, idsOf(live.Report.Members)...)
-	o.hasOldID = slices.ContainsFunc(ids, func(id uint64) bool { return slices.Contains(s.memberIDs, id) })
+	o.hasOldID = slices.ContainsFunc(ids, func(id uint64) bool { return slices.Contains(idsOf(s.members), id) })
 	return o, err
 }
 
 const (
+	unusedCause = "the likely cause: etcd does not use the restored directory, or has not restarted since the restore"
+
 	// unusedHint is for a cluster that shows no sign of the restore.
-	unusedHint = "the likely cause: etcd does not use the restored directory, or has not restarted since the restore\n" +
-		"a restore with the old cluster's token can look the same: docs/restore.md#what-the-check-proves"
+	unusedHint = unusedCause + "\na restore that keeps the revisions and the token can look the same: docs/restore.md#what-the-check-proves"
 
 	otherDataHint = "either etcd does not use the restored directory, or another snapshot was restored\n" +
 		"if you have restored captured changes or an earlier moment, add the revision that the restore printed: --rev N"
@@ -86,7 +87,6 @@ const idleEntries = 15
 func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 	check := snapshot.Check{Name: "origin", Verdict: snapshot.Mismatch, Hint: otherDataHint}
 	missing := s.missingKeys(o)
-	restored := s.restoredRevision(o)
 	writes := cluster.Status.Header.Revision - o.start
 
 	switch {
@@ -110,9 +110,8 @@ func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys were found; objects were left out, as with --without", o.same, s.keys)
 	case !o.isCompacted:
 		check.Detail = fmt.Sprintf("the cluster began without %d of the snapshot's %d keys", missing, s.keys)
-	case restored != s.lastRecord && restored != s.lastRecord+1: // see mayHaveLeftOut
-		check.Detail = fmt.Sprintf("with a bump of %d, the cluster was restored from revision %d, but the snapshot has revision %d",
-			o.start-restored, restored, s.lastRecord)
+	case s.isBumpedFromOther(o):
+		check.Detail = fmt.Sprintf("the cluster began at revision %d, which is not the snapshot's revision %d plus a bump", o.start, s.lastRecord)
 	case o.same+o.changed == 0 && o.start == s.revision && cluster.possibleWrites()-writes > idleEntries:
 		check.Detail = fmt.Sprintf("none of the snapshot's %d keys is in the cluster, and nothing else shows that it began with them", s.keys)
 	default:
@@ -131,7 +130,7 @@ const namedLimit = 10
 // next snapshot after a deletion looks the same, so only a few objects and the webhooks may be missing.
 func (s *Snapshot) mayHaveLeftOut(o *origin) bool {
 	isFew := s.missingKeys(o) <= namedLimit+s.webhooks
-	return s.Kubernetes && s.restoredRevision(o) == s.lastRecord+1 && isFew
+	return s.Kubernetes && (o.start-s.lastRecord)%restore.BumpStep == 1 && isFew
 }
 
 // missingKeys returns how many keys of the snapshot were not found in the cluster.
@@ -143,19 +142,19 @@ func (s *Snapshot) missingKeys(o *origin) int64 {
 	return missing
 }
 
-// restoredRevision returns the revision of the data that was restored. It can tell that only if the restore has raised the
-// revision by a multiple of [restore.KubernetesBump]. Otherwise, it returns the revision of the snapshot.
-func (s *Snapshot) restoredRevision(o *origin) int64 {
+// leastClockBump is less than the bump that the clock gives to a cluster that was never restored, and more than people choose.
+const leastClockBump = 1000 * restore.KubernetesBump
+
+// isBumpedFromOther reports whether the restore has raised another revision than the snapshot's. It can tell that only of a bump
+// that etcdha would choose.
+func (s *Snapshot) isBumpedFromOther(o *origin) bool {
 	const usual = restore.KubernetesBump
 	raised := o.start - s.lastRecord
-	bump := (raised + usual/2) / usual * usual
+	multiple := (raised + usual/2) / usual * usual
+	isNearMultiple := multiple > 0 && max(raised-multiple, multiple-raised) < bumpThreshold
 
-	rest := raised - bump
-	isOtherBump := bump == 0 || max(rest, -rest) >= bumpThreshold
-	if isOtherBump {
-		return s.lastRecord
-	}
-	return o.start - bump
+	// A remainder of 1 is the deletion of --without; see mayHaveLeftOut.
+	return (isNearMultiple || raised > leastClockBump) && raised%restore.BumpStep > 1
 }
 
 // isContinuedBy reports whether the cluster may still use the raft log that it had at the time of the snapshot.

@@ -13,6 +13,7 @@ import (
 // The snapshot has 500 keys at revision 1000 and raft index 1200. Three members have 7 entries before their first write.
 func TestCompareOrigin(t *testing.T) {
 	const bumped = 1000 + restore.KubernetesBump
+	const byClock = 1000 + 3_221_804_690_000
 	three := observed(t, "m1 leader\nm2\nm3")
 
 	for name, test := range map[string]struct {
@@ -39,6 +40,9 @@ func TestCompareOrigin(t *testing.T) {
 		"never restored":          {origin{start: 1000, isCompacted: true}, 90, 1099, false, snapshot.Mismatch},
 		"after a mass deletion":   {origin{start: bumped + 1, same: 300}, 0, 7, false, snapshot.Mismatch},
 		"objects left out":        {origin{start: bumped + 1, same: 497}, 0, 7, false, snapshot.NotComparable},
+		"by the clock, compacted": {origin{start: byClock, same: 300, isCompacted: true}, 90, 99, false, snapshot.NotComparable},
+		"by the clock, older":     {origin{start: byClock - 20, same: 300, isCompacted: true}, 90, 99, false, snapshot.Mismatch},
+		"by the clock, left out":  {origin{start: byClock + 1, same: 497}, 0, 7, false, snapshot.NotComparable},
 		"without the key":         {origin{start: bumped, same: 500}, 0, 7, true, snapshot.NotComparable},
 		"without key and data":    {origin{start: bumped, same: 400}, 0, 7, true, snapshot.Mismatch},
 	} {

@@ -24,7 +24,7 @@ type Snapshot struct {
 	leases     *int // nil if unknown
 	voters     []string
 
-	memberIDs  []uint64
+	members    []dbfile.Member
 	raftTerm   uint64
 	indexAhead int64 // the raft index minus the revision, at the time of the snapshot
 
@@ -87,7 +87,7 @@ func fromDB(ctx context.Context, opened *source.Opened) (*Snapshot, error) {
 	r := opened.Report
 	s := &Snapshot{
 		revision: r.CurrentRevision(), lastRecord: r.Revision, leases: &r.Leases, voters: votersOf(r),
-		memberIDs: idsOf(r.Members), raftTerm: r.RaftTerm,
+		members: r.Members, raftTerm: r.RaftTerm,
 		indexAhead: int64(r.RaftIndex) - max(r.CurrentRevision(), opened.RolledBackFrom),
 		Kubernetes: r.Values.HasKubernetes(), Storage: r.StorageVersion,
 	}
@@ -127,7 +127,7 @@ func fromManifest(b *snapshot.Backup) *Snapshot {
 		}
 
 		if id, err := strconv.ParseUint(m.ID, 16, 64); err == nil {
-			s.memberIDs = append(s.memberIDs, id)
+			s.members = append(s.members, dbfile.Member{ID: id})
 		}
 	}
 	return s
@@ -171,10 +171,10 @@ func idsOf(members []dbfile.Member) (ids []uint64) {
 }
 
 func votersOf(r *dbfile.Report) (names []string) {
-	for _, m := range r.Members {
-		if !m.IsLearner {
-			names = append(names, cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)))
-		}
+	for _, m := range dbfile.Voters(r.Members) {
+		names = append(names, labelOf(m))
 	}
 	return names
 }
+
+func labelOf(m dbfile.Member) string { return cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)) }

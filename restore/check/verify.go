@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
@@ -19,6 +21,10 @@ type Live interface {
 
 	// WithSnapshot calls use with a verified snapshot of one voter, and then removes the snapshot.
 	WithSnapshot(ctx context.Context, use func(*snapshot.Verification) error) error
+
+	// MembersAt returns the member list of the etcd at a client URL, or nil if that etcd denies the request. It returns an error if
+	// no etcd answers.
+	MembersAt(ctx context.Context, url string) (*pb.MemberListResponse, error)
 }
 
 // A Result is the outcome of [Snapshot.Verify].
@@ -29,17 +35,30 @@ type Result struct {
 	IsRestored bool
 }
 
+// add adds a check to the result, and reports whether the check has passed.
+func (r *Result) add(check snapshot.Check) bool {
+	r.Checks = append(r.Checks, check)
+	return check.Verdict != snapshot.Mismatch
+}
+
 // Verify checks that all members are one cluster, which began with the data of the snapshot. If they are not, it omits the
 // remaining checks, whose numbers would mean nothing. After an error, the result has the checks that were completed.
-func (s *Snapshot) Verify(ctx context.Context, cluster *Cluster, live Live) (Result, error) {
+//
+// clusterID is the id of the cluster that the restore has built, or 0 if that is unknown.
+func (s *Snapshot) Verify(ctx context.Context, cluster *Cluster, clusterID uint64, live Live) (Result, error) {
 	r := Result{Checks: snapshot.Checks{s.compareVoters(cluster.Members)}}
+	if clusterID != 0 && !r.add(compareID(cluster, clusterID)) {
+		return r, nil
+	}
 
 	members, err := compareMembers(ctx, cluster, live)
 	if members == nil || err != nil {
 		return r, err
 	}
-	r.Checks = append(r.Checks, *members)
-	if members.Verdict == snapshot.Mismatch {
+	if !r.add(*members) {
+		return r, nil
+	}
+	if others := s.compareOthers(ctx, cluster, live); others != nil && !r.add(*others) {
 		return r, nil
 	}
 
@@ -59,13 +78,12 @@ func (s *Snapshot) Verify(ctx context.Context, cluster *Cluster, live Live) (Res
 		return r, fmt.Errorf("read the data of the cluster: %w", err)
 	}
 
-	origin := s.compareOrigin(cluster, began)
-	r.Checks = append(r.Checks, origin)
-	if origin.Verdict == snapshot.Mismatch {
+	if !r.add(s.compareOrigin(cluster, began)) {
 		return r, nil
 	}
 
-	keys := s.countKeys(cluster, max(0, cluster.revision-began.start))
+	keys := s.countKeys(cluster)
+	keys.Detail += fmt.Sprintf("; %d writes since the restore", max(0, cluster.revision-began.start))
 	r.Checks = append(r.Checks, revision, keys, s.compareLeases(cluster.leases), checkAlarms(cluster.Members))
 	r.IsRestored = true
 	return r, nil
@@ -100,7 +118,7 @@ func compareMembers(ctx context.Context, cluster *Cluster, live Live) (*snapshot
 	if len(found) > 0 {
 		check.Verdict = snapshot.Mismatch
 		check.Detail = found[0].Text
-		check.Hint = "every host must restore the same snapshot with the same token, and its etcd must use the restored directory\n" +
+		check.Hint = "every host must restore the same snapshot with the same flags, and its etcd must use the restored directory\n" +
 			"to see which members differ, and what to do: etcdha member status --hash"
 	}
 	return check, nil

@@ -68,13 +68,17 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	if !host.IsRoot(e.User) {
 		args = append(args, "--owner="+e.User)
 	}
-	if bump := restore.KubernetesBumpAbove(v.end(s).Revision, v.highestRevision()); bump > restore.KubernetesBump {
-		args = append(args, fmt.Sprint("--bump-revision=", bump))
-	}
+	args = append(args, fmt.Sprint("--bump-revision=", v.bump(s)))
 
 	// Pass --apiserver-stopped, because the cluster's kube-apiservers are stopped by now. A kube-apiserver process that still runs
 	// belongs to a workload, not to this control plane.
-	return etcdha("restore", append(args, "--kubernetes", "--apiserver-stopped", "--restore-id="+v.RestoreID)...)
+	return etcdha("restore", append(args, "--kubernetes", "--apiserver-stopped")...)
+}
+
+// bump returns the amount by which the restore raises the revision. The restoring host knows only its own old data.
+func (v *View) bump(s *source) uint64 {
+	bump := restore.ClockBump(v.end(s).Revision, v.highestRevision(), v.Began)
+	return (bump + restore.RecoveryBumpStep - 1) / restore.RecoveryBumpStep * restore.RecoveryBumpStep
 }
 
 // highestRevision returns the highest revision found on any host or in the store. Clients may have seen that revision.

@@ -80,8 +80,8 @@ type Data struct {
 
 func (d *Data) isSound() bool { return d.Damage == "" && !d.Moved && !d.Displaced }
 
-// RestoredRevision is the smallest jump in revision that is taken as evidence of a restore. A restore for Kubernetes raises
-// the revision by twice this amount. Normal writes between two backups raise it by less than this amount.
+// RestoredRevision is the smallest jump in revision that is taken as evidence of a restore. A restore raises the
+// revision by at least twice this amount. Normal writes between two backups raise it by less than this amount.
 const RestoredRevision = restore.KubernetesBump / 2
 
 // Fingerprint returns a short identifier of the cluster for messages and flags. Unlike the cluster ID, it changes when
@@ -100,9 +100,7 @@ func (s *State) ids() (ids []uint64) {
 // memberChanges returns how often a member was added or removed.
 func (s *State) memberChanges() int { return len(s.Members) + 2*s.Removed }
 
-func (s *State) voters() []dbfile.Member {
-	return filter(s.Members, func(m dbfile.Member) bool { return !m.IsLearner })
-}
+func (s *State) voters() []dbfile.Member { return dbfile.Voters(s.Members) }
 
 // isMajority reports whether a condition holds for a majority of the voters.
 func (s *State) isMajority(is func(dbfile.Member) bool) bool {

@@ -56,7 +56,10 @@ type Options struct {
 	// Rollback is the result of [View.BeginRollback], or nil. If it is set, View.Backup ends at the requested moment.
 	Rollback *Rollback
 
-	RestoreID    string // makes the IDs of the restored cluster unique
+	// Began is when the command started. The revision of the restored cluster is derived from it.
+	Began time.Time
+
+	RestoreID    string // makes the IDs of an emptied etcd for Events unique
 	CanEncrypt   bool   // whether a new backup can be encrypted
 	CanSign      bool   // whether a new backup can be signed
 	LacksSignKey bool   // backups must be signed, but the signing key is missing

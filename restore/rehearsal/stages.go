@@ -155,6 +155,7 @@ func (s *stages) restore(ctx context.Context) (string, error) {
 		return "", asHostError(err)
 	}
 	s.revision = result.Revision
+	s.token = result.Token
 
 	others := members[1:]
 	err = inParallel(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) })
@@ -168,7 +169,7 @@ func (s *stages) restore(ctx context.Context) (string, error) {
 func (s *stages) options(m *throwaway.Server) restore.Options {
 	o := restore.Options{
 		Name: m.Name, DataDir: m.DataDir, InitialCluster: s.cluster.InitialCluster(),
-		Token: s.token, PeerURLs: []string{m.PeerURL}, NoSync: true,
+		Token: s.token, PeerURLs: []string{m.PeerURL}, NoSync: true, KeepRevision: !s.bumped,
 	}
 	if s.bumped {
 		o.BumpRevision = restore.KubernetesBump

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -25,9 +24,6 @@ type file struct {
 	download   *snapshot.Spool // the content of an object from a bucket, or nil for a local file
 	packed     bool
 	identities *seal.Identities // the keys that decrypt a packed file
-
-	// kubernetes looks for Kubernetes keys in a packed file. The size method feeds it the bytes as it unpacks the file.
-	kubernetes prefixScanner
 }
 
 // FromFile returns a Source for a snapshot file. It calls identities only if the file is packed, because loading a private
@@ -97,7 +93,7 @@ func (s *file) open() (openFile, error) {
 func (s *file) size(ctx context.Context) (int64, error) {
 	if s.packed {
 		var size int64
-		err := s.write(ctx, &s.kubernetes, 0, func(done, _ int64) { size = done })
+		err := s.write(ctx, io.Discard, 0, func(done, _ int64) { size = done })
 		return size, s.withCopyHint(err)
 	}
 
@@ -123,65 +119,6 @@ func (s *file) withCopyHint(err error) error {
 	}
 	return fail.ReplaceHint(err, "%s\n%s", CopyHint(s.name), fail.Hint(err))
 }
-
-// kubernetesPrefix is the default prefix of the etcd keys that kube-apiserver writes.
-var kubernetesPrefix = []byte("/registry/")
-
-// prefixScanner is an [io.Writer] that searches the written bytes for kubernetesPrefix.
-type prefixScanner struct {
-	found bool
-	last  []byte // the last bytes written, in case the prefix spans two writes
-}
-
-func (f *prefixScanner) Write(p []byte) (int, error) {
-	if f.found {
-		return len(p), nil
-	}
-
-	overlap := len(kubernetesPrefix) - 1
-	edge := append(f.last, p[:min(len(p), overlap)]...)
-	f.found = bytes.Contains(edge, kubernetesPrefix) || bytes.Contains(p, kubernetesPrefix)
-
-	if len(p) >= overlap {
-		edge = p
-	}
-	f.last = bytes.Clone(edge[max(0, len(edge)-overlap):])
-	return len(p), nil
-}
-
-// hasKubernetes reports whether the snapshot has keys that start with kubernetesPrefix.
-func (s *file) hasKubernetes(ctx context.Context) bool {
-	if s.packed {
-		return s.kubernetes.found
-	}
-
-	f, err := s.open()
-	if err != nil {
-		return false
-	}
-	defer f.close()
-
-	db, err := dbfile.Open(f.content, f.size)
-	if err != nil {
-		return false
-	}
-
-	// Read only the oldest records. Errors are ignored here, because the restore reports a damaged db.
-	found := false
-	left := 1000
-	_ = db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
-		found = bytes.HasPrefix(r.Key, kubernetesPrefix)
-		left--
-		if found || left == 0 {
-			return errStopIteration
-		}
-		return nil
-	})
-	return found
-}
-
-// errStopIteration ends an iteration.
-var errStopIteration = errors.New("enough was read")
 
 // write writes the unpacked snapshot to w. size is the unpacked size in bytes, or 0 if that is not known yet.
 func (s *file) write(ctx context.Context, w io.Writer, size int64, report progress.Report) error {

@@ -7,9 +7,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// HighestRevision returns the highest revision of the cluster's backups, across all lineages and stores. s must come from
-// [Choice.Source].
+// HighestRevision returns the highest revision of the cluster's backups, across all lineages and stores. It returns 0 for a
+// source that was not chosen from stores.
 func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
+	if s.Choice == nil {
+		return 0, nil
+	}
+
 	replies := callAll(ctx, s.Choice.stores, func(ctx context.Context, store Store) ([]snapshot.Listing, error) {
 		all := *store.Catalog
 		all.Lineage = ""

@@ -115,15 +115,6 @@ func (s *Source) Input(ctx context.Context, report progress.Report) (restore.Inp
 	}}, nil
 }
 
-// HasKubernetes reports whether the snapshot is known to contain Kubernetes data. For a file, it reads only the oldest
-// records. For a packed file, call [Source.Input] first.
-func (s *Source) HasKubernetes(ctx context.Context) bool {
-	if s.file != nil {
-		return s.file.hasKubernetes(ctx)
-	}
-	return s.Backup != nil && s.Backup.Values.HasKubernetes()
-}
-
 // IsBackup reports whether the source is an unmodified backup, with no rollback and no replayed changes.
 func (s *Source) IsBackup() bool { return s.Backup != nil && s.Moment == nil && s.changes == nil }
 

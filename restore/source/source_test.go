@@ -92,9 +92,6 @@ func TestSources(t *testing.T) {
 			var done, total int64
 			input, err := src.Input(t.Context(), func(d, all int64) { done, total = d, all })
 			expect.NoError(t, err)
-			if src.Backup == nil && !src.HasKubernetes(t.Context()) {
-				t.Error("the keys of Kubernetes are not noticed before the restore begins")
-			}
 			var restored bytes.Buffer
 			expect.NoError(t, input.Write(t.Context(), &restored))
 			if input.Size != int64(len(content)) || !bytes.Equal(restored.Bytes(), content) {

@@ -20,6 +20,21 @@ type Member struct {
 	IsLearner  bool     `json:"isLearner"`
 }
 
+// MemberAt returns the member that has one of the peer URLs, or nil.
+func MemberAt(members []Member, peerURLs []string) *Member {
+	for i, m := range members {
+		if slices.ContainsFunc(m.PeerURLs, func(u string) bool { return slices.Contains(peerURLs, u) }) {
+			return &members[i]
+		}
+	}
+	return nil
+}
+
+// Voters returns the members that are not learners.
+func Voters(members []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.IsLearner })
+}
+
 func (c *Content) addMember(key, value []byte) error {
 	var m Member
 	if err := json.Unmarshal(value, &m); err != nil {

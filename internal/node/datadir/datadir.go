@@ -45,9 +45,15 @@ type Files struct {
 }
 
 // In returns the default paths of the db and the WAL in the data directory dir.
-func In(dir string) Files {
-	return Files{DB: filepath.Join(dir, "member", "snap", "db"), WAL: filepath.Join(dir, "member", "wal")}
+func In(dir string) Files { return InMember(filepath.Join(dir, "member")) }
+
+// InMember is like [In], for the directory "member" of a data directory, which may have been renamed.
+func InMember(dir string) Files {
+	return Files{DB: filepath.Join(dir, "snap", "db"), WAL: filepath.Join(dir, "wal")}
 }
+
+// IsMemberName reports whether an entry of a data directory is the member's directory, or one that was set aside.
+func IsMemberName(name string) bool { return name == "member" || strings.HasPrefix(name, "member.") }
 
 // Owner holds the ids of the member and the cluster that a data directory belongs to.
 type Owner struct{ Member, Cluster uint64 }

@@ -2,6 +2,7 @@ package etcdflags
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
@@ -90,6 +92,18 @@ func mainOf(host fs.FS) *Setup {
 	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef(
 		"cannot tell which etcd to use: this host has several systemd units for etcd, such as %s", others[0].Path),
 		"remove the unused units. The commands etcdha member join and etcdha member guard also accept --endpoints to select a unit")}
+}
+
+// IsUnused reports whether the setup is a disabled unit that has no data, and has set none aside. Debian's packages bring such a
+// unit to hosts that need only etcdctl.
+func (s *Setup) IsUnused() bool {
+	if s.Unit == nil || s.DataDir() == "" || isEnabled(s.host, s.Name) {
+		return false
+	}
+
+	entries, err := fs.ReadDir(s.host, path.Join(".", s.DataDir()))
+	hasData := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return datadir.IsMemberName(e.Name()) })
+	return errors.Is(err, fs.ErrNotExist) || err == nil && !hasData
 }
 
 // All returns the setup of each etcd that has a manifest or a unit on the host.

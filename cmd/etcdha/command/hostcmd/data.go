@@ -123,6 +123,7 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
 	o.Token = "etcdha-events-" + o.RestoreID
 	o.RestoreID = ""
+	o.KeepRevision = true // the hosts cannot agree on a higher revision, and a recovery restarts the only clients
 	o.SetAside = option.AsideSuffix()
 
 	if c.Would("stop %s, move its data in %s aside, and start it with an empty db", program.Name, o.DataDir) {

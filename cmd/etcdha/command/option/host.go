@@ -14,4 +14,12 @@ func HostControl(c *cmdline.Call, wait time.Duration) *host.Control {
 }
 
 // AsideSuffix returns the timestamp to append to a file or directory that is set aside.
-func AsideSuffix() string { return cmdline.Now().UTC().Format("20060102T150405.000Z") }
+func AsideSuffix() string { return cmdline.Now().UTC().Format(asideLayout) }
+
+const asideLayout = "20060102T150405.000Z"
+
+// IsAside reports whether a file name ends with an [AsideSuffix].
+func IsAside(name string) bool {
+	_, err := time.Parse(asideLayout, name[max(0, len(name)-len(asideLayout)):])
+	return err == nil
+}

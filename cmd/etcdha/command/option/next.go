@@ -42,7 +42,7 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 			continue
 		}
 
-		has := func(flag string) bool { return strings.Contains(rest, " --"+flag) }
+		has := func(flag string) bool { return regexp.MustCompile(` --` + flag + `($|[^a-z-])`).MatchString(rest) }
 		flags := ""
 		if takes.Connection {
 			flags = repeatRows(c, func(f ConnectionFlag) bool { return !has(f.Name) })
@@ -134,13 +134,21 @@ func NextAfter(findings []membership.Finding) string {
 
 // Retype returns the command line with another first argument, without passwords.
 func Retype(c *cmdline.Call, arg string) string {
+	retyped := *c
+	retyped.Args = append([]string{arg}, c.Args[min(1, len(c.Args)):]...)
+	return RetypeWithout(&retyped)
+}
+
+// RetypeWithout returns the command line without the given flags, and without passwords.
+func RetypeWithout(c *cmdline.Call, omitted ...string) string {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
-		return flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
+		isConnection := flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
+		return isConnection || slices.Contains(omitted, flag)
 	})
 
-	line := c.Name + " " + text.Quote(arg)
-	for _, further := range c.Args[min(1, len(c.Args)):] {
-		line += " " + text.Quote(further)
+	line := c.Name
+	for _, arg := range c.Args {
+		line += " " + text.Quote(arg)
 	}
 	return line + c.Repeat(others...) + RepeatConnection(c)
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -258,32 +257,4 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 		o.live = &config
 	}
 	return *o.live, nil
-}
-
-// KubernetesBump returns the amount by which a restore should raise etcd's revision. The raised revision exceeds every
-// revision in the cluster's backups.
-//
-// The same backup may have been restored before, and the cluster from that earlier restore may have reached even higher
-// revisions. etcdha knows those revisions only if that cluster was backed up, so KubernetesBump logs a reminder for the
-// user.
-func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
-	if src.Backup == nil {
-		c.Log.Info("if you have restored this file before, use a larger --bump-revision, so that revisions do not go backwards. "+
-			"Multiply the value shown here by 2 for the second restore, by 3 for the third, and so on",
-			"bump-revision", restore.KubernetesBump)
-		return restore.KubernetesBump, nil
-	}
-
-	highest, err := src.HighestRevision(ctx)
-	if err != nil {
-		return 0, err
-	}
-
-	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
-	c.Log.Info("if you have restored this backup before, you may need a higher revision bump: "+
-		"etcdha knows the revisions that the restored cluster used only if you took a backup after that restore",
-		"bump-revision", bump,
-		"hint", fmt.Sprintf("use --bump-revision %d, and raise that value by %d for each further restore",
-			bump+restore.KubernetesBump, restore.KubernetesBump))
-	return bump, nil
 }

@@ -24,7 +24,8 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		Session: session, Thorough: o.dryRun, Log: c.Log, HasSSHD: remote.HasSSHD,
 		Options: recovery.Options{
 			Gone: cmdline.SplitLists(o.gone.Value()...), Replace: cmdline.SplitLists(o.replace.Value()...), Revision: o.revision,
-			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(), StoresAreImplied: o.store.IsImplied() && len(c.Args) == 0,
+			LoseAfter: o.loseAfter, StoresAreImplied: o.store.IsImplied() && len(c.Args) == 0,
+			Began: cmdline.Now(), RestoreID: option.AsideSuffix(),
 		},
 	}
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -21,10 +22,11 @@ import (
 
 // restoreCheckOptions are the flags of restore check.
 type restoreCheckOptions struct {
-	spoolDir string
-	moment   option.Moment
-	source   option.Source
-	format   option.Format
+	spoolDir  string
+	clusterID string
+	moment    option.Moment
+	source    option.Source
+	format    option.Format
 
 	isStep bool // running as a step of etcdha recover, which lists the remaining steps itself
 	result checkResult
@@ -49,7 +51,12 @@ func restoreCheckCommand(o *restoreCheckOptions) *cli.Command {
 		Description: `Run this command once the restored cluster is up. It checks that all members are one
 cluster, which began with the data of the snapshot. For that, it hashes the data of each
 voter, and takes a temporary snapshot. The exit code is 10 if a check fails.`,
-		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir), o.format.ResultFlag()}, o.moment.Flags(), o.source.Flags()),
+		Flags: slices.Concat([]cli.Flag{
+			&cli.StringFlag{Name: "cluster-id", Destination: &o.clusterID, Action: cmdline.NotEmpty("cluster-id"),
+				Usage: "`ID` that the restore has printed; fail if another cluster serves"},
+			option.SpoolFlag(&o.spoolDir),
+			o.format.ResultFlag(),
+		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.UrgentAction(checkWithResult, o),
 	}
 }
@@ -59,6 +66,10 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	arg, err := c.OneArg(option.FileOrID)
 	if err != nil {
 		return err
+	}
+	clusterID, err := strconv.ParseUint(cmp.Or(o.clusterID, "0"), 16, 64)
+	if err != nil {
+		return fail.WithHint(fail.Usagef("--cluster-id %q is not a hexadecimal id", o.clusterID), "copy the last line that the restore printed")
 	}
 	src, err := o.moment.Open(ctx, c, &o.source, arg)
 	if err != nil {
@@ -73,7 +84,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
-	warnOfOwnEtcd(c, original.Storage)
+	warnOfOwnEtcd(c, etcdflags.OfHost("/"), original.Storage)
 
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
@@ -94,7 +105,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 		return o.report(c, src, restored, original.Compare(restored))
 	}
 
-	result, err := original.Verify(ctx, restored, &liveCluster{c, members, restored.Members, o.spoolDir})
+	result, err := original.Verify(ctx, restored, clusterID, &liveCluster{c, members, restored.Members, o.spoolDir})
 	failed := o.report(c, src, restored, result.Checks)
 	if !result.IsRestored {
 		return cmp.Or(withOwnDirectory(failed, restored.Members), err)

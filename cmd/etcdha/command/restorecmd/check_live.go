@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/finding"
@@ -56,4 +58,11 @@ func (l *liveCluster) WithSnapshot(ctx context.Context, use func(*snapshot.Verif
 		return err
 	}
 	return use(db.Verification)
+}
+
+// MembersAt sends no password, because the address may belong to somebody else by now.
+func (l *liveCluster) MembersAt(ctx context.Context, url string) (*pb.MemberListResponse, error) {
+	config := l.members.Config
+	config.User, config.Password, config.Token = "", "", ""
+	return config.MembersAt(ctx, url)
 }

@@ -17,8 +17,9 @@ func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, re
 	w := c.Stdout
 	fmt.Fprint(w, "\nRemaining steps, if not already done:\n")
 	fmt.Fprintf(w, "- %s\n", apiservercmd.AfterRestore(ctx, c, etcd)) // console.Printf would escape the line breaks
-	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: "+
-		"their caches can be newer than the snapshot.\n  On each node:\n    systemctl restart kubelet\n")
+	fmt.Fprint(w, "- restart kube-apiserver, kube-controller-manager, kube-scheduler and the kubelets: "+
+		"their caches can be newer than the snapshot.\n"+
+		"  On each control-plane node:\n    etcdha host restart apiserver\n  On each node:\n    systemctl restart kubelet\n")
 
 	if restored.NodesErr != nil {
 		console.Printf(w,

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/text"
@@ -20,6 +21,19 @@ import (
 )
 
 // This file fits a restore to the etcd that a unit or a static pod runs on this host.
+
+// findOwnEtcd returns how this host runs etcd. An unused unit counts only if the restore is for its directory or its member.
+func (o *restoreOptions) findOwnEtcd() *etcdflags.Setup {
+	own := etcdflags.OfHost("/")
+	isMeant := isSameDir(dataDirOf(o.member), own.DataDir()) || hasCommon(o.member.PeerURLs, peerURLsOf(own))
+	if own.IsUnused() && !isMeant {
+		return etcdflags.Empty("/")
+	}
+	return own
+}
+
+// hostDataDir returns where this host's etcd has kept its data. Without its settings, that is the usual directory.
+func (o *restoreOptions) hostDataDir() string { return cmp.Or(o.own.DataDir(), datadir.Default) }
 
 // isForOwnEtcd reports whether etcdha can say how this host's etcd gets the restored data.
 func (o *restoreOptions) isForOwnEtcd() bool {
@@ -65,7 +79,7 @@ func (o *restoreOptions) printOwnSteps(ctx context.Context, w io.Writer, r *rest
 		stop, start = "etcdha host stop apiserver etcd", "etcdha host start etcd apiserver"
 	}
 	if o.own.Path == etcdflags.Manifest {
-		stop += "\nThis moves the manifest to " + o.stoppedPath(o.own.Path)
+		stop += "  # moves the manifest to " + o.stoppedPath(o.own.Path)
 	}
 
 	var steps []string
@@ -169,7 +183,7 @@ func (o *restoreOptions) volumeStep(flag, dir string) string {
 	step := fmt.Sprintf("In %s, mount %s into the container, and set --%s to that mount", file, dir, flag)
 	switch {
 	case source != "" && o.own.Image != "":
-		step = fmt.Sprintf("In %s, change the hostPath %s to %s\nLeave --%s and the mountPath as they are.", file, source, dir, flag)
+		step = fmt.Sprintf("In %s, change the hostPath %s to %s, and nothing else", file, source, dir)
 	case source != "":
 		step = fmt.Sprintf("In %s, change the source of the volume %s to %s", file, source, dir)
 	}

@@ -5,11 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
-	"net/url"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
@@ -62,19 +59,21 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	}
 	all.moment.Print(w)
 	all.without.print(w, dataDirOf(o))
-	if o.BumpRevision > 0 {
+	if !o.KeepRevision {
 		fmt.Fprintf(w, "  bumped     to revision %d; earlier revisions are marked as compacted\n", r.Revision)
 	}
-	console.Printf(w, "  token      %s\n", r.Token)
-	printInherited(w, r.Report)
-	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
-
-	if o.BumpRevision == 0 {
-		fmt.Fprint(w, "\nIf the cluster has backups newer than this snapshot, its next backup will be marked suspicious\n"+
-			"because the cluster seems to have lost data.\n"+
-			"To clear that mark, run etcdha snapshot save, and then etcdha snapshot accept ID\n")
+	if all.hasOtherMembers() {
+		console.Printf(w, "  token      %s\n", r.Token)
 	}
-	printIdentity(w, o)
+	printInherited(w, r.Report)
+	if !all.isForOwnEtcd() || all.own.Server().Version == "" { // see warnOfOwnEtcd
+		printUnknownVersion(w, all.server(), r.Report.StorageVersion)
+	}
+
+	if o.KeepRevision {
+		fmt.Fprint(w, "\nThe revision was not raised, so restart all clients: their watches would miss writes.\n"+
+			"If the cluster has newer backups, its next backup will be suspicious until you run: etcdha snapshot accept ID\n")
+	}
 }
 
 // dataDirOf returns the data directory of a new member.
@@ -86,22 +85,6 @@ func oldDataOf(o restore.Options) string {
 		return old
 	}
 	return ""
-}
-
-// printIdentity warns if other hosts cannot reach the restored member's peer URL. It also warns if an earlier restore of the
-// same snapshot may have produced the same cluster ID and member IDs.
-func printIdentity(w io.Writer, o restore.Options) {
-	if !slices.ContainsFunc(o.PeerURLs, isRemote) {
-		fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Yellow,
-			fmt.Sprintf("No other host can join this member, because its peer URL is %s.\n"+
-				"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.",
-				text.Line(strings.Join(o.PeerURLs, ",")))))
-	}
-	if o.Token == "" && o.RestoreID == "" {
-		fmt.Fprint(w, "\nIf you have restored this snapshot to the same members before, stop the earlier cluster first.\n"+
-			"Both clusters have the same cluster id and member ids.\n"+
-			"To get different ids, choose a new --restore-id TEXT and pass it on every host.\n")
-	}
 }
 
 // printInherited warns about state that the restored cluster inherits from the snapshot: logins, active alarms, and an etcd
@@ -121,19 +104,13 @@ func printInherited(w io.Writer, r *dbfile.Report) {
 	}
 }
 
-// isRemote reports whether other hosts can reach a URL.
-func isRemote(rawURL string) bool {
-	u, err := url.Parse(rawURL)
-	return err == nil && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
-}
-
 // printStart prints the restore commands for the other hosts, and then how to start the members.
 func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	w := c.Stdout
 	if !o.printServing(w, c, r, s) {
 		return nil
 	}
-	if err := o.printOthers(w, c, src, s); err != nil {
+	if err := o.printOthers(w, c, src, r, s); err != nil {
 		return err
 	}
 
@@ -160,7 +137,7 @@ func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *s
 	// A standby or a data directory is gone or has changed by the time of the check.
 	isStandby := src.Backup == nil && src.Replayed != nil
 	if !isStandby && (len(c.Args) == 0 || !option.IsDir(c.Args[0])) {
-		check := "etcdha restore check " + text.Quote(src.Name) + o.moment.Repeat(c, src)
+		check := fmt.Sprintf("etcdha restore check %s%s --cluster-id %x", text.Quote(src.Name), o.moment.Repeat(c, src), r.ClusterID)
 		when := "Once the cluster is up:"
 		if r.Report.AuthEnabled {
 			when = "Once the cluster is up, with a login that has the root role:"
@@ -198,6 +175,10 @@ func printFlags(w io.Writer, o restore.Options) error {
 		return err
 	}
 
+	if slices.Equal(o.PeerURLs, []string{host.DefaultPeerURL}) {
+		fmt.Fprintf(w, "\nNo other host can join this member, because its peer URL is %s.\n"+
+			"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.\n", host.DefaultPeerURL)
+	}
 	fmt.Fprint(w, "\nStart the members with these flags, and keep their other settings, such as certificates and client URLs:\n")
 	for _, member := range flags {
 		fmt.Fprintf(w, "\n  etcd")
@@ -213,7 +194,7 @@ func printFlags(w io.Writer, o restore.Options) error {
 func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	printRestored(c.Stderr, src, o, r)
 	if o.printServing(c.Stderr, c, r, s) {
-		if err := o.printOthers(c.Stderr, c, src, s); err != nil {
+		if err := o.printOthers(c.Stderr, c, src, r, s); err != nil {
 			return err
 		}
 	} else if o.out != "" && isSameDir(filepath.Dir(o.out), staticpod.Dir) {

@@ -52,7 +52,7 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 			&cli.BoolFlag{
 				Name:        "kubernetes",
 				Destination: &o.kubernetes,
-				Usage:       "also raise the revision, as restore --kubernetes does",
+				Usage:       "also raise the revision, as a restore does",
 			},
 			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver,
 				Usage: "kube-apiserver `BINARY` to run against the temporary cluster, to check that it serves every object in the snapshot"},
@@ -133,11 +133,8 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	if checks.ContentErr() == nil {
 		fmt.Fprintf(c.Stdout, "\n%s with the snapshot in %.1f s. A real recovery also needs time to restart the control plane\n",
 			console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
-		raise := ""
-		if src.HasKubernetes(ctx) {
-			raise = " --kubernetes"
-		}
-		console.PrintNext(c.Stdout, "etcdha restore %s%s --target FILE --data-dir DIR%s", text.Quote(src.Name), raise, o.moment.Repeat(c, src)+o.source.Store.Repeat(c))
+		flags := o.moment.Repeat(c, src) + o.source.Store.Repeat(c)
+		console.PrintNext(c.Stdout, "etcdha restore %s --target FILE --data-dir DIR%s", text.Quote(src.Name), flags)
 	}
 	return err
 }

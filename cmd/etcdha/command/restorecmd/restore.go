@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // restoreOptions are the flags of restore.
@@ -32,6 +33,7 @@ type restoreOptions struct {
 	moment           option.Moment
 	without          withoutOptions
 	target           string // a file, or "-" for stdin
+	namesMembers     bool   // the user has named the members, with flags or a target file
 	joinLater        bool   // the target file lists a learner
 	render           string // format of the member's generated configuration
 	out              string // output file for --render
@@ -73,7 +75,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 				"add --name if no member uses this host's address",
 		},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token,
-			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and --bump-revision)"},
+			Usage: "`TEXT` from which the new ids are derived, together with the snapshot; with --bump-revision 0, the token itself"},
 		&cli.StringFlag{
 			Name:        "initial-advertise-peer-urls",
 			Destination: &o.peerURLs,
@@ -84,16 +86,11 @@ func (o *restoreOptions) flags() []cli.Flag {
 			Usage: "`TEXT` that distinguishes this restore from other restores of the same snapshot; use the same value on each host"},
 		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck,
 			Usage: "allow a db that has no digest (such as a copy from a data directory), and ignore HashKV mismatches in captured changes"},
-		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision,
-			Usage: "add `N` to the revision, so that clients never see it decrease"},
+		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision, DefaultText: "above all that clients have seen",
+			Usage: "add `N` to the revision; 0 keeps the revisions, so clients that watch may miss writes"},
 		&cli.BoolFlag{Name: "mark-compacted", Destination: &m.MarkCompacted,
-			Usage: "with --bump-revision: mark all earlier revisions as compacted"},
-		&cli.BoolFlag{
-			Name:        "kubernetes",
-			Destination: &o.kubernetes,
-			Usage: "restore for Kubernetes: " +
-				"raise the revision, mark older revisions as compacted, and check that no kube-apiserver is running",
-		},
+			Usage: "accepted as in etcdutl; a restore that raises the revision always marks the history as compacted"},
+		&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "refuse to restore while a kube-apiserver is running"},
 		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver,
 			Usage: "with --kubernetes: refuse to restore if a kube-apiserver answers at this `URL`"},
 		&cli.BoolFlag{Name: "apiserver-stopped", Destination: &o.apiserverStopped,
@@ -140,8 +137,8 @@ func EtcdctlRestoreCommand() *cli.Command {
 }
 
 func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
-	o.own = etcdflags.OfHost("/")
 	if o.preview.wanted {
+		o.own = o.findOwnEtcd()
 		return o.withSource(ctx, c, func(src *source.Source) error { return previewRestore(ctx, c, o, src) })
 	}
 	if o.preview.against != "" {
@@ -160,9 +157,16 @@ func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, sr
 	}
 
 	option.WarnOfLaterChanges(ctx, c, src)
-	o.member.Moment, o.member.CheckVersion = src.Moment, o.server().Check
-	if o.kubernetes && o.member.BumpRevision == 0 {
-		o.member.BumpRevision, err = option.KubernetesBump(ctx, c, src)
+	o.member.Moment = src.Moment
+	o.member.Approve = func(db *dbfile.Report) error {
+		if err := o.server().Check(db.StorageVersion); err != nil {
+			return err
+		}
+		return o.checkUnnamed(ctx, c, db.Members)
+	}
+
+	if o.member.BumpRevision == 0 && !o.member.KeepRevision {
+		o.member.HighestRevision, err = src.HighestRevision(ctx)
 		if err != nil {
 			return err
 		}
@@ -177,11 +181,6 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 		return fmt.Errorf("restore %s: %w", src.Name, err)
 	}
 
-	notRaised := !o.kubernetes && o.member.BumpRevision == 0
-	warned := notRaised && src.HasKubernetes(ctx)
-	if warned {
-		warnNotRaised(c, true)
-	}
 	if o.member.SkipHashCheck {
 		if err := option.CheckBareDB(ctx, c, src); err != nil {
 			return err
@@ -190,30 +189,24 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	o.warnOfInstaller(c)
 
 	if c.DryRun {
-		if notRaised && !warned {
-			warnNotRaised(c, false)
-		}
 		return o.printDryRun(ctx, c, src)
 	}
 
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
-		err = withHostSetAside(err, dataDirOf(o.member))
+		err = withRepeatLine(c, withHostSetAside(err, dataDirOf(o.member)))
 		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
 
 	o.result.setContent(src, result.Report)
 	o.result.Member = newRestoredMember(o.member, result)
 	o.result.OldData = oldDataOf(o.member)
-	if notRaised && !warned {
-		warnNotRaised(c, result.Report.Values.HasKubernetes())
-	}
 
 	serving := o.findServing(ctx, c, result)
 	if o.render != "" {
 		return o.printRendered(c, src, result, serving)
 	}
-	warnOfOwnEtcd(c, result.Report.StorageVersion)
+	warnOfOwnEtcd(c, o.own, result.Report.StorageVersion)
 	printRestored(c.Stdout, src, o, result)
 	return o.printStart(ctx, c, src, result, serving)
 }
@@ -257,21 +250,6 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	return nil
 }
 
-// warnNotRaised warns that the restored cluster starts at the snapshot's revision, which may be lower than the revisions that
-// clients have seen. A client resumes its watch at the last revision that it saw. Until the restored cluster reaches that
-// revision, the client receives no events and no error.
-func warnNotRaised(c *cmdline.Call, isKubernetes bool) {
-	if isKubernetes {
-		c.Log.Warn("this is Kubernetes data: without --kubernetes, the revision will decrease, so controllers and kubelets will miss changes")
-		return
-	}
-
-	// A nightly trial has no clients, so --quiet hides this.
-	c.Note("The revision was not raised, so clients that still watch the old cluster may silently miss writes.")
-	c.Note(fmt.Sprintf("Restart them, or restore with --bump-revision %d --mark-compacted, which ends their watches with an error.",
-		restore.KubernetesBump))
-}
-
 // complete fills in the remaining options for the member. With --kubernetes, it also checks that no apiserver is running.
 func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {
 	m := &o.member
@@ -287,11 +265,19 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 	if err != nil {
 		return err
 	}
-	if m.Token != "" && c.IsSet("restore-id") {
-		return fail.Usagef("--initial-cluster-token and --restore-id cannot be used together: both set the cluster token")
+
+	o.own = o.findOwnEtcd()
+	o.namesMembers = o.target != "" || slices.ContainsFunc(memberFlags, c.IsSet)
+	if !o.namesMembers {
+		o.useOwnMember()
 	}
+	o.completeRevision(c)
+
 	if o.setAside {
 		m.SetAside = option.AsideSuffix()
+		if err := o.checkSetAside(c); err != nil {
+			return err
+		}
 	}
 
 	m.ServiceOwner = o.serviceOwner()
@@ -309,7 +295,6 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 		return nil
 	}
 
-	m.MarkCompacted = true
 	if o.apiserverStopped {
 		return nil
 	}

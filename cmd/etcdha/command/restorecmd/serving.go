@@ -51,6 +51,8 @@ func (o *restoreOptions) findServing(ctx context.Context, c *cmdline.Call, r *re
 
 	if m := seen.MemberAt(o.member.PeerURLs); m != nil {
 		switch {
+		case !o.namesMembers && len(seen.Listed()) > 1:
+			return servingCluster{separateCluster, seen, m}
 		case seen.ClusterID == r.ClusterID && len(m.ClientURLs) == 0: // a member publishes them at its first start
 			return servingCluster{memberAwaited, seen, m}
 		case !takesPart(seen, m) && len(seen.Listed()) > 1:

@@ -121,7 +121,7 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 }
 
 // printOthers prints the restore command for each other host of the new cluster. The commands do not need the --target file.
-func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source, s servingCluster) error {
+func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	members, err := types.NewURLsMap(o.member.InitialCluster)
 	if err != nil || len(members) < 2 || s.situation == memberAwaited {
 		return err
@@ -145,7 +145,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 		console.Printf(w, "  (that host needs these paths, so copy or mount them first: %s)\n", strings.Join(files, ", "))
 	}
 
-	repeated := text.Quote(src.Name) + store + o.moment.Repeat(c, src) + o.repeatElsewhere(c)
+	repeated := text.Quote(src.Name) + store + o.moment.Repeat(c, src) + o.repeatElsewhere(c, r)
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if name == o.member.Name {
 			continue
@@ -153,8 +153,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 
 		peerURLs := members[name].StringSlice()
 		paths := pathsElsewhere(c, etcdflags.BetweenMembers(o.member.Name, o.member.PeerURLs, name, peerURLs))
-		console.Printf(w, "\n  etcdha restore %s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n",
-			repeated, paths, text.Quote(name), text.Quote(strings.Join(peerURLs, ",")), text.Quote(o.member.InitialCluster))
+		console.Printf(w, "\n  etcdha restore %s%s%s\n", repeated, paths, memberLine(name, peerURLs, o.member.InitialCluster))
 	}
 
 	fmt.Fprint(w, "\nIn each line, --data-dir must be the directory that etcd uses on that host.")
@@ -235,11 +234,8 @@ func unlessTyped(c *cmdline.Call, flag string, values ...string) (s string) {
 
 // repeatElsewhere returns the flags to repeat on the other hosts. It omits the connection, which is specific to this
 // host, and --apiserver-stopped, because each host must check for a running apiserver itself.
-func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
-	local := []string{
-		"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev",
-	}
-	local = append(local, memberPaths...)
+func (o *restoreOptions) repeatElsewhere(c *cmdline.Call, r *restore.Result) string {
+	local := slices.Concat(memberFlags, memberPaths, []string{"target", "store", "spool-dir", "apiserver-stopped", "at", "rev"})
 	for _, row := range option.ConnectionTable {
 		local = append(local, row.Name)
 	}
@@ -247,8 +243,8 @@ func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
 	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(local, flag) })...)
 	// Pass the revision increase explicitly, so that all hosts use the same value. A host that computed the value itself would
 	// get a different result if a newer backup had appeared.
-	if o.kubernetes && !c.IsTyped("bump-revision") {
-		again += fmt.Sprintf(" --bump-revision %d", o.member.BumpRevision)
+	if !c.IsTyped("bump-revision") {
+		again += fmt.Sprintf(" --bump-revision %d", r.Revision-r.Report.Revision)
 	}
 	return again
 }

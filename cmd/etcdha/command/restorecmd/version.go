@@ -59,8 +59,8 @@ func printUnknownVersion(w io.Writer, server etcdversion.Server, storage string)
 }
 
 // warnOfOwnEtcd warns if this host's etcd cannot start with data of the given storage version.
-func warnOfOwnEtcd(c *cmdline.Call, storage string) {
-	if err := etcdflags.OfHost("/").Server().Check(storage); err != nil {
+func warnOfOwnEtcd(c *cmdline.Call, own *etcdflags.Setup, storage string) {
+	if err := own.Server().Check(storage); err != nil {
 		c.Log.Warn("on this host, "+err.Error(), "hint", fail.Hint(err))
 	}
 }

@@ -25,6 +25,7 @@ import (
 type getOptions struct {
 	kubernetes bool
 	bump       uint64
+	highest    int64 // revision in the cluster's backups; set only if --kubernetes chooses the bump
 	moment     option.Moment
 	source     option.Source
 }
@@ -126,13 +127,21 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 		return err
 	}
 	if o.kubernetes && o.bump == 0 {
-		o.bump, err = option.KubernetesBump(ctx, c, src)
+		o.highest, err = src.HighestRevision(ctx)
 		if err != nil {
 			return err
 		}
 	}
 
 	return o.source.TryCopies(c, src, func(src *source.Source) error { return o.write(ctx, c, src, file) })
+}
+
+// bumpFor sets and returns the amount by which the revision of a db is raised. All hosts get the same file, so the clock may decide.
+func (o *getOptions) bumpFor(revision int64) uint64 {
+	if o.kubernetes && o.bump == 0 {
+		o.bump = restore.ClockBump(revision, o.highest, cmdline.Now())
+	}
+	return o.bump
 }
 
 // checkOutput refuses to replace anything but a regular file.
@@ -171,7 +180,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	}
 	defer f.Abort()
 
-	report, err := restore.BumpSnapshot(ctx, in, src.Moment, o.bump, dir, f)
+	report, err := restore.BumpSnapshot(ctx, in, src.Moment, o.bumpFor, dir, f)
 	if err == nil {
 		err = f.Commit()
 	}

@@ -1,0 +1,66 @@
+package restorecmd
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// checkSetAside refuses a --set-aside that would leave other data of etcd inside the data directory. etcd may be set up to use
+// that data. It would then serve the old data, or crash on a WAL that does not fit the restored db.
+func (o *restoreOptions) checkSetAside(c *cmdline.Call) error {
+	// The settings of this host's etcd tell which of the directories it uses.
+	dir := dataDirOf(o.member)
+	isOwn := isSameDir(dir, o.own.DataDir())
+	ownWAL, _ := o.own.WALDir()
+
+	for _, inner := range parentsOf(dir, "*/member/snap", "*/*/member/snap") {
+		inner = filepath.Dir(inner)
+		isSource := slices.ContainsFunc(c.Args, func(arg string) bool { return option.SameFile(arg, inner) })
+		if !isOwn && !isSource {
+			return leftBehindError(c, dir, inner, "another data directory", "data-dir")
+		}
+	}
+
+	for _, wal := range parentsOf(dir, "*/*.wal", "*/*/*.wal") {
+		isUnused := isOwn && !option.SameFile(wal, ownWAL)
+		if !isUnused && !option.SameFile(wal, o.member.WALDir) {
+			return leftBehindError(c, dir, wal, "a WAL", "wal-dir")
+		}
+	}
+	return nil
+}
+
+// parentsOf returns the directories of the files below dir that match a pattern. It skips the member's directory, and all that
+// a restore has set aside or is building.
+func parentsOf(dir string, patterns ...string) (parents []string) {
+	isSkipped := func(name string) bool { return option.IsAside(name) || strings.HasPrefix(name, ".") }
+
+	for _, pattern := range patterns {
+		matches, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		for _, match := range matches {
+			names := strings.Split(path.Dir(match), "/")
+			if !datadir.IsMemberName(names[0]) && !slices.ContainsFunc(names, isSkipped) {
+				parents = append(parents, filepath.Join(dir, path.Dir(match)))
+			}
+		}
+	}
+	return slices.Compact(parents)
+}
+
+// leftBehindError says that the data directory dir contains inner. flag is the flag with which etcd would use inner.
+func leftBehindError(c *cmdline.Call, dir, inner, what, flag string) error {
+	aside := filepath.Join(dir, "member."+filepath.Base(inner))
+	return fail.WithHint(fail.Unsafef("--set-aside would leave %s in place: %s", what, inner),
+		"if that is the --%s of etcd:\n  %s --%s %s\nif it is only an old copy:\n  mv %s %s && %s",
+		flag, option.RetypeWithout(c, flag), flag, text.Quote(inner), text.Quote(inner), text.Quote(aside), option.RetypeWithout(c))
+}
