@@ -136,3 +136,45 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	expect.Equal(t, "stdout while another member is down", stdout, "")
 	expect.Contains(t, stderr, "out of service")
 }
+
+// With --cluster, a command fails and says why unless a member sends its list.
+func TestEveryMemberNeedsAMemberList(t *testing.T) {
+	t.Parallel()
+	c := e2etest.StartCluster(t, "37", 1)
+	c.EnableAuth(t)
+	endpoint := c.Members[0].ClientURL
+
+	allFail := func(t *testing.T, reason string, flags ...string) {
+		for _, command := range []string{"endpoint health", "endpoint health -w json", "endpoint status", "endpoint hashkv", "defrag"} {
+			t.Run(command, func(t *testing.T) {
+				stdout, stderr, code := e2etest.Etcdha(t, slices.Concat(strings.Fields(command+" --cluster"), c.Flags(), flags)...)
+				e2etest.ExpectExit(t, code, 1, stderr)
+				expect.Equal(t, "stdout", stdout, "")
+				expect.Contains(t, stderr, "cannot fetch endpoints from the member list: "+endpoint+": "+reason, "\nhint: ")
+				expect.Omits(t, stderr, "no quorum")
+			})
+		}
+	}
+
+	out := e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "endpoint", "health", "--cluster", "--user=root:the-root-password")...)
+	expect.Contains(t, out, endpoint+" is healthy")
+	t.Run("wrong password", func(t *testing.T) { allFail(t, "wrong user name or password", "--user=root:wrong") })
+
+	c.KillMember(c.Members[0])
+	t.Run("no etcd", func(t *testing.T) { allFail(t, "connection refused") })
+}
+
+// Without quorum, --cluster uses the list of a member that still runs.
+func TestEveryMemberWithoutQuorum(t *testing.T) {
+	rounds.FullOnly(t)
+	t.Parallel()
+	c := e2etest.StartCluster(t, "37", 2)
+	survivor, dead := c.Members[0].ClientURL, c.Members[1].ClientURL
+	c.KillMember(c.Members[1])
+
+	flags := e2etest.With(c.Flags()[1:], "--endpoints="+survivor+","+dead, "--command-timeout=3s")
+	stdout, stderr, code := e2etest.Etcdha(t, e2etest.With(flags, "endpoint", "status", "--cluster")...)
+	e2etest.ExpectExit(t, code, 1, stderr)
+	expect.Contains(t, stdout, survivor+", ")
+	expect.Contains(t, stderr, "no quorum: using the member list from "+survivor, "Failed to get the status of endpoint "+dead)
+}

@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"context"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -10,6 +11,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // hashing is a member that computes a hash.
@@ -36,12 +39,17 @@ func (h *hashing) HashKV(ctx context.Context, _ *pb.HashKVRequest) (*pb.HashKVRe
 }
 
 func (h *hashing) start(t *testing.T) (endpoint string) {
+	return serveGRPC(t, func(server *grpc.Server) { pb.RegisterMaintenanceServer(server, h) })
+}
+
+// serveGRPC runs a server until the test ends.
+func serveGRPC(t *testing.T, register func(*grpc.Server)) (endpoint string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer()
-	pb.RegisterMaintenanceServer(server, h)
+	register(server)
 	go func() { _ = server.Serve(listener) }() // until Stop
 	t.Cleanup(server.Stop)
 	return listener.Addr().String()
@@ -73,4 +81,22 @@ func TestHashKVOneMemberAtATime(t *testing.T) {
 		endpoints[3]+" (skipped, because another endpoint, "+endpoints[2]+", may still be computing its hash)\n") {
 		t.Errorf("the last one was asked %d times:\n%s", members[3].asked.Load(), &stderr)
 	}
+}
+
+// unstarted is a member whose list has no client URLs.
+type unstarted struct {
+	pb.UnimplementedClusterServer
+}
+
+func (unstarted) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	return &pb.MemberListResponse{Header: &pb.ResponseHeader{MemberId: 1}, Members: []*pb.Member{{ID: 1}}}, nil
+}
+
+func TestHealthOfNoEndpointsIsAFailure(t *testing.T) {
+	endpoint := serveGRPC(t, func(server *grpc.Server) { pb.RegisterClusterServer(server, unstarted{}) })
+
+	app := newApp("test")
+	app.Writer, app.ErrWriter = io.Discard, io.Discard
+	err := runApp(t.Context(), app, []string{"etcdha", "endpoint", "health", "--cluster", "--endpoints=" + endpoint})
+	expect.Contains(t, err, "no member has a client URL")
 }

@@ -92,17 +92,20 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 
 	list, _, err := listFromAny(ctx, m, true, config.CommandTimeout)
 	if err != nil {
-		var from string
-		list, from, _ = listFromAny(ctx, m, false, config.CommandTimeout)
-		if from == "" {
+		local, from, localErr := listFromAny(ctx, m, false, config.CommandTimeout)
+		if localErr != nil {
 			return config, fmt.Errorf("cannot fetch endpoints from the member list: %w", err)
 		}
 		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", from)
+		list = local
 	}
 
 	config.Endpoints = nil
 	for _, m := range list.Members {
 		config.Endpoints = append(config.Endpoints, m.ClientURLs...)
+	}
+	if len(config.Endpoints) == 0 { // a command that queries no endpoint would succeed
+		return config, errors.New("cannot fetch endpoints from the member list: no member has a client URL")
 	}
 	return config, nil
 }

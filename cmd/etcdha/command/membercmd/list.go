@@ -70,18 +70,21 @@ func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) err
 // listFromAny tries the endpoints in turn. It returns the first member list that it gets, and the endpoint that sent it.
 func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, timeout time.Duration) (membership.List, string, error) {
 	var (
-		list  membership.List
-		first string
+		list membership.List
+		from string
 	)
 	err := etcdclient.NewEndpoints(m.Endpoints).Try(ctx, func(endpoint string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 
-		first = endpoint
+		from = endpoint
 		list, err = m.Client.Members(ctx, endpoint, linearizable)
 		return err
 	})
-	return list, first, err
+	if err != nil {
+		return membership.List{}, "", err
+	}
+	return list, from, nil
 }
 
 // printSurvivors prints the member list as seen by the members that still respond. If their lists differ, it prints
