@@ -74,3 +74,19 @@ func TestAProcessOnACopyIsNotTheMember(t *testing.T) {
 		t.Errorf("without a setup, process %d is chosen among two", got)
 	}
 }
+
+// etcd renames and deletes WAL files while it runs, so a path can fail just when it is read. The process still counts.
+func TestAProcessCountsWhateverHappensToItsPaths(t *testing.T) {
+	member := datadir.Owner{Cluster: 0x9a7b5, Member: uint64(os.Getpid())}
+	own, copied := t.TempDir(), t.TempDir()
+	writeMember(t, own, member)
+	writeMember(t, copied, member)
+	without := func() *etcdflags.Setup { return etcdflags.OfHost(t.TempDir()) }
+
+	pid := holdOpen(t, own, os.O_RDWR)
+	expect.NoError(t, os.WriteFile(filepath.Join(datadir.In(own).WAL, "0-0.wal"), nil, 0o600)) // sorts first, and has no ids
+	expect.Equal(t, "the only process", etcdflags.ProcessOf(member, without), pid)
+
+	holdOpen(t, copied, os.O_RDWR)
+	expect.Equal(t, "the process that is chosen among two", etcdflags.ProcessOf(member, without), 0)
+}

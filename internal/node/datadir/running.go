@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -86,13 +87,46 @@ func filesAmong(open []string, root string) Files {
 	return f
 }
 
+// ProcessOwner is like [Files.Owner], but reads the ids from a WAL file that the process f.PID has open.
+//
+// The paths in f can be out of date as soon as [Running] returns: etcd renames its WAL directory at its first start, and later deletes
+// its oldest WAL files. Neither affects an open file.
+func (f Files) ProcessOwner() (Owner, error) {
+	for _, descriptor := range f.descriptors() {
+		if !isWAL(descriptor) {
+			continue
+		}
+
+		// etcd may have closed this file in the meantime. Every WAL file starts with the ids, so the next one will do.
+		if owner, err := readOwner(descriptor); err == nil {
+			return owner, nil
+		}
+	}
+	return Owner{}, fmt.Errorf("process %d has no readable WAL file open", f.PID)
+}
+
+// isWAL reports whether a link in /proc/PID/fd refers to a WAL file.
+func isWAL(descriptor string) bool {
+	name, err := os.Readlink(descriptor)
+	if err != nil || !strings.HasSuffix(name, ".wal") {
+		return false
+	}
+
+	info, err := os.Stat(descriptor)
+	return err == nil && info.Mode().IsRegular() // opening a pipe would block
+}
+
+// descriptors returns the paths of the links in /proc/PID/fd. It returns nil if the process has ended.
+func (f Files) descriptors() []string {
+	links, _ := filepath.Glob(filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(f.PID), "fd", "*")) // the pattern is valid
+	return links
+}
+
 // HasOpen reports whether the process f.PID has the named file open for writing. It compares the open files themselves
 // and not their paths, because a process can make its paths point anywhere.
 func (f Files) HasOpen(name string) bool {
 	wanted, err := os.Stat(name)
-	descriptors, _ := filepath.Glob(filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(f.PID), "fd", "*")) // the pattern is valid
-
-	return err == nil && slices.ContainsFunc(descriptors, func(descriptor string) bool {
+	return err == nil && slices.ContainsFunc(f.descriptors(), func(descriptor string) bool {
 		open, _ := os.Stat(descriptor) // os.SameFile accepts nil
 		link, err := os.Lstat(descriptor)
 		return err == nil && link.Mode()&0o200 != 0 && os.SameFile(open, wanted)

@@ -19,7 +19,7 @@ import (
 // that very db. Otherwise, the process must be the only one with the member's ids.
 func ProcessOf(member datadir.Owner, readSetup func() *Setup) int {
 	found := slices.DeleteFunc(datadir.Running(), func(files datadir.Files) bool {
-		owner, err := files.Owner()
+		owner, err := files.ProcessOwner()
 		return err != nil || owner != member
 	})
 	if len(found) == 0 {
