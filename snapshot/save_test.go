@@ -61,6 +61,22 @@ func TestSaveToOutput(t *testing.T) {
 	s.wantEmptyStore()
 }
 
+func TestSaveTemporary(t *testing.T) {
+	e := newKubernetes(t)
+	s := newSaving(t, newSource(t, e), "")
+	spool := must.Get(etcdha.SaveTemporary(t.Context(), s.options))
+
+	if got := must.Get(io.ReadAll(spool.Follow(t.Context()))); !bytes.Equal(got, e.Snapshot()) {
+		t.Errorf("the spool differs from the stream: %d bytes, want %d", len(got), len(e.Snapshot()))
+	}
+	expect.NoError(t, spool.Close())
+	s.wantNoTraces()
+
+	s.options.File = s.file()
+	_, err := etcdha.SaveTemporary(t.Context(), s.options)
+	expect.ErrorIs(t, err, fail.ErrUsage)
+}
+
 // brokenPipe fails every write, like a pipe without a reader.
 type brokenPipe struct{}
 

@@ -236,7 +236,7 @@ func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
 	return TakeSnapshot(ctx, c, config, o.spoolDir)
 }
 
-// TakeSnapshot takes a snapshot of the cluster at config into a temporary file in spoolDir.
+// TakeSnapshot takes a snapshot of the cluster at config into a temporary file in spoolDir, which needs room for one db.
 func TakeSnapshot(ctx context.Context, c *cmdline.Call, config snapshot.EtcdConfig, spoolDir string) (*OpenDB, error) {
 	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil {
@@ -249,19 +249,15 @@ func TakeSnapshot(ctx context.Context, c *cmdline.Call, config snapshot.EtcdConf
 		return nil, err
 	}
 
-	spool, err := snapshot.NewSpoolFor(ctx, spoolDir, member.Status.DbSize)
+	spool, err := snapshot.SaveTemporary(ctx, snapshot.SaveOptions{
+		Member: member, SpoolDir: spoolDir, LiveHash: snapshot.LiveOff,
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"),
+	})
 	if err != nil {
 		return nil, err
 	}
 
-	var v *snapshot.Verification
-	_, err = snapshot.Save(ctx, snapshot.SaveOptions{
-		Member: member, Out: spool, SpoolDir: spoolDir, LiveHash: snapshot.LiveOff,
-		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"),
-	})
-	if err == nil {
-		v, err = snapshot.Verify(ctx, spool, spool.Size(), cmdline.Now)
-	}
+	v, err := snapshot.Verify(ctx, spool, spool.Size(), cmdline.Now)
 	if err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}
