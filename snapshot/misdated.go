@@ -96,7 +96,7 @@ func (s *save) warnOfClock(t *target) {
 
 	last := slices.MaxFunc(t.search.listed, func(a, b Listing) int { return a.began().Compare(b.began()) })
 	if last.began().After(s.Now().Add(usualSkew)) {
-		s.Log.Warn("a stored backup is dated after this host's clock, so 'latest' may select that backup instead of the new one",
+		s.Log.Warn("a stored backup is dated after this host's clock",
 			"store", t.Catalog.Store.String(), "id", last.ID, "now", s.started.UTC().Format(time.RFC3339),
 			"hint", "correct the clock. If it is right, remove the misdated backup: etcdha snapshot delete "+last.ID)
 	}

@@ -20,7 +20,7 @@ var (
 	ErrMisdated = errors.New("is dated in the future")
 )
 
-// Passed is a backup that a search skipped, although it is dated later than the chosen backup.
+// Passed is a backup that a search skipped, although it has a later date or a higher revision than the chosen backup.
 type Passed struct {
 	Listing Listing
 
@@ -73,12 +73,54 @@ func (c *Catalog) newest(ctx context.Context, listed []Listing, w searchFilter) 
 	for _, p := range problems {
 		found.skipUnreadable(listingOf(listed, p.Lineage, p.ID), p.Err)
 	}
-	slices.SortStableFunc(found.Passed, func(a, b Passed) int { return b.Listing.began().Compare(a.Listing.began()) })
+	found.sortPassed()
 
 	if err == nil && found.Backup == nil {
 		err = unavailableError(problems)
 	}
 	return found, err
+}
+
+// preferHigherRevision replaces found.Backup if its lineage has a matching backup with an earlier date and a higher
+// revision. Revisions only grow within a lineage, so that backup is the newer one, and a clock was set back.
+func (c *Catalog) preferHigherRevision(ctx context.Context, listed []Listing, w searchFilter, found *Found) error {
+	byDate := found.Backup
+	higher := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool {
+		isPassed := slices.ContainsFunc(found.Passed, func(p Passed) bool { return p.Listing.ID == l.ID })
+		return l.Lineage != byDate.Cluster.Lineage || l.revision() <= byDate.Period().Last || isPassed
+	})
+	slices.SortFunc(higher, func(a, b Listing) int { return cmp.Or(cmp.Compare(b.revision(), a.revision()), cmp.Compare(b.ID, a.ID)) })
+
+	for _, l := range higher {
+		b, err := c.Read(ctx, l)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			found.doubt(l, err)
+			continue
+		}
+
+		if reason := w.check(b); reason != nil {
+			// An emergency backup may come from a member whose last writes the cluster has abandoned. It is then not newer.
+			if b.Follows(byDate.Manifest) {
+				found.skip(l, b, reason)
+			}
+			continue
+		}
+
+		ok, err := c.meetsRehearsal(ctx, b, w)
+		if err != nil {
+			return err
+		}
+		if ok {
+			found.Backup = b
+			break
+		}
+	}
+
+	found.sortPassed()
+	return nil
 }
 
 // check returns why the search must skip b, or nil. A skipped backup can still be selected by its id.
@@ -118,13 +160,20 @@ func (f *Found) skipUnreadable(l Listing, err error) {
 		isSameSecond := began.Equal(b.Started.Truncate(time.Second))
 		isNewer = began.After(b.Started) || isSameSecond && l.revision() > b.Period().Last
 	}
-	if !isNewer {
-		return
+	if isNewer {
+		f.doubt(l, err)
 	}
+}
 
+// doubt records an unreadable backup that is newer than f.Backup.
+func (f *Found) doubt(l Listing, err error) {
 	f.skip(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
 	doubt := fmt.Errorf("the newest backup, %s, cannot be read: %w", l.ID, err)
 	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "to use an older backup, specify its id"))
+}
+
+func (f *Found) sortPassed() {
+	slices.SortStableFunc(f.Passed, func(a, b Passed) int { return b.Listing.began().Compare(a.Listing.began()) })
 }
 
 // Later returns the readable backups that the search skipped, oldest first.

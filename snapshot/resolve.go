@@ -30,7 +30,8 @@ const (
 // cluster does not respond. Without a status, Resolve uses the newest lineage, unless the lineages may belong to different
 // clusters.
 //
-// A backup dated in the future is the newest only if it has the highest revision. Resolve fails if a newer backup is unreadable.
+// Within the lineage, "latest" and "latest-rehearsed" take the highest revision, because a clock may have been wrong. The
+// date only breaks a tie. Resolve fails if a newer backup is unreadable.
 //
 // Resolve lists the store once and reads only the manifests that it needs.
 func (c *Catalog) Resolve(ctx context.Context, ref string, getLiveStatus func(context.Context) *pb.StatusResponse) (*Backup, error) {
@@ -133,7 +134,11 @@ func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search)
 		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.began().After(until) })
 	}
 
-	if found, err = c.newest(ctx, listed, w); err != nil || found.Backup != nil {
+	found, err = c.newest(ctx, listed, w)
+	if err == nil && found.Backup != nil && until.IsZero() {
+		err = c.preferHigherRevision(ctx, listed, w, &found)
+	}
+	if err != nil || found.Backup != nil {
 		return found, err
 	}
 	if found.Doubt != nil {

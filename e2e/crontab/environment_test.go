@@ -27,12 +27,9 @@ func TestAClockFallsBack(t *testing.T) {
 	s.now = right.Add(3 * day)
 	e2etest.ExpectAll(t, s.must(pruneLine, s.store), "highest revision")
 	out, err := s.restoreLatest()
-	s.expectRestored(old, out, err)
-	expect.Contains(t, out, newest.id) // the backup with the higher revision
-	s.must("etcdha restore %s --store %s --data-dir %s/restored", newest.id, s.store, s.dir)
-	if !s.hasRestored(newest) {
-		t.Error("the newest data are gone")
-	}
+	s.expectRestored(newest, out, err)
+	expect.Omits(t, out, "WARN")
+	expect.Contains(t, s.must("etcdha snapshot verify latest --store %s", s.store), newest.id)
 
 	if b := s.night(s.member); b.output != "" {
 		t.Errorf("with the right clock:\n%s", b.output)

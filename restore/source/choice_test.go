@@ -169,6 +169,22 @@ func TestDatesInTheFutureAreNotTrusted(t *testing.T) {
 	})
 }
 
+func TestHigherRevisionWinsAfterAClockWasSetBack(t *testing.T) {
+	checkChoices(t, []choiceCase{
+		{"latest", "a10 rev=30, a20", latest, "a10 in store0, until 10"},
+		{"now", "a10 rev=30, a20", now, "a10 in store0, until 10"},
+		{"without a user", "a10 rev=30, a20", unattended, "a10 in store0, until 10"},
+		{"the highest of several", "a5 rev=40, a10 rev=30, a20", latest, "a5 in store0, until 5"},
+		{"the log continues it", "a10 rev=30, a20, a30-35", unattended, "a10 to 35 in store0"},
+		{"a time goes by the date", "a10 rev=30, a20", source.Query{Ref: "@2026-01-01T00:25:00Z"}, "a20 in store0"},
+		{"another lineage does not count", "b10 rev=30, a20", latest, "a20 in store0"},
+		{"a suspicious backup", "a10 rev=30 suspicious, a20", latest, "a20 in store0, later a10"},
+		{"an emergency backup", "a5 rev=25, a10 rev=30 emergency, a20", latest, "a5 in store0, until 5, later a10"},
+		{"an unreadable backup", "a10 rev=30 unreadable, a20", latest, "error: cannot be read"},
+		{"an unreadable backup with a lower revision", "a5 rev=40, a10 rev=30 unreadable, a20", latest, "a5 in store0, until 5"},
+	})
+}
+
 // Older data is never chosen silently if a store has lost newer data.
 func TestLossOfNewerDataIsReported(t *testing.T) {
 	lenientAt := func(revision int64) source.Query {

@@ -223,7 +223,8 @@ func (c *Choice) addPassed(a *candidate) {
 
 	for _, b := range a.found.Later() {
 		isKnown := slices.ContainsFunc(c.Later, func(other *snapshot.Backup) bool { return other.ID == b.ID })
-		if !isKnown && b.Started.After(c.Backup.Started) {
+		isHigher := b.Cluster.Lineage == c.Backup.Cluster.Lineage && b.Revision > c.Backup.Revision && b.Follows(c.Backup.Manifest)
+		if !isKnown && (b.Started.After(c.Backup.Started) || isHigher) {
 			c.Later = append(c.Later, b)
 		}
 	}

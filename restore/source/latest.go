@@ -96,12 +96,11 @@ func (p LatestPolicy) logCandidates(ctx context.Context, choice *Choice) {
 	}
 
 	if p.ForRestore {
-		found := choice.Alternatives(ctx)
-		found.Moved = slices.DeleteFunc(found.Moved, func(b *snapshot.Backup) bool {
+		moved := slices.DeleteFunc(choice.BeforeMoves(ctx), func(b *snapshot.Backup) bool {
 			isNamed := named != nil && b.ID == named.ID
 			return isNamed || p.LineageGiven && b.Cluster.Lineage != choice.Backup.Cluster.Lineage
 		})
-		p.warnOfAlternatives(found)
+		p.warnOfMoves(moved)
 	}
 }
 
@@ -123,15 +122,10 @@ func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other
 		"lineage", other.Cluster.Name+"/"+other.Cluster.Lineage, "newest", other.ID, "from", other.Writer())
 }
 
-// warnOfAlternatives logs one warning for found.Higher and one for found.Moved, if they are set.
-func (p LatestPolicy) warnOfAlternatives(found Alternatives) {
-	if found.Higher != "" {
-		p.Log.Warn("not using a backup with a HIGHER revision, because its date is earlier: a clock was wrong",
-			"id", found.Higher, "hint", "to use the newest data, give that id")
-	}
-
+// warnOfMoves logs one warning that names the last backups from before the members' addresses changed.
+func (p LatestPolicy) warnOfMoves(backups []*snapshot.Backup) {
 	var moved []string
-	for _, b := range found.Moved {
+	for _, b := range backups {
 		moved = append(moved, b.ID+" from "+b.Writer())
 	}
 	if len(moved) > 0 {

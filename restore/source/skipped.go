@@ -60,34 +60,11 @@ func (c *Choice) OtherLineage(ctx context.Context) *snapshot.Backup {
 	return found.Backup
 }
 
-// Alternatives are older backups that the user may prefer to the chosen backup.
-type Alternatives struct {
-	// Higher is the ID of a backup in the same lineage that has an earlier date but a higher revision, or "". Such a backup
-	// exists if a clock was set back.
-	Higher string
-
-	// Moved lists the last backups from before the members' addresses changed. See [snapshot.Catalog.BeforeMoves].
-	Moved []*snapshot.Backup
-}
-
-// Alternatives returns the older backups that the user may prefer. It ignores errors of the store, because the restore does
-// not depend on the result.
-func (c *Choice) Alternatives(ctx context.Context) (found Alternatives) {
+// BeforeMoves returns the last backups from before the members' addresses changed; see [snapshot.Catalog.BeforeMoves]. It
+// ignores errors of the store, because the restore does not depend on the result.
+func (c *Choice) BeforeMoves(ctx context.Context) []*snapshot.Backup {
 	all := *c.Catalog
 	all.Lineage = ""
 	listed, _ := all.Index(ctx)
-
-	highest := c.Revision
-	for _, l := range listed {
-		began, _ := l.Began()
-		isEarlier := l.Lineage == c.Backup.Cluster.Lineage && began.Before(c.Backup.Started.Truncate(time.Second))
-		revision := snapshot.HighestRevision([]snapshot.Listing{l})
-		if isEarlier && revision > c.Revision && revision >= highest {
-			found.Higher = l.ID
-			highest = revision
-		}
-	}
-
-	found.Moved = all.BeforeMoves(ctx, listed, c.Backup)
-	return found
+	return all.BeforeMoves(ctx, listed, c.Backup)
 }

@@ -102,20 +102,16 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 			"the newer backup %s under the name %[2]s. To use it, add --cluster %[2]s", other.Newest.ID, other.Name)
 	}
 
-	found := choice.Alternatives(ctx)
+	moved := choice.BeforeMoves(ctx)
 	if b := choice.OtherLineage(ctx); b != nil && b.IsRivalOf(choice.Backup) {
-		found.Moved = slices.DeleteFunc(found.Moved, func(moved *snapshot.Backup) bool { return moved.ID == b.ID })
+		moved = slices.DeleteFunc(moved, func(last *snapshot.Backup) bool { return last.ID == b.ID })
 		add("backup "+b.ID+" of another cluster", "backup %s of another cluster with this name, from %s. To use it, add --cluster %s/%s",
 			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage)
 	}
 
 	const byFile = "To use it, run: etcdha snapshot get %[1]s backup.db && etcdha recover backup.db"
-	if id := found.Higher; id != "" {
-		add("backup "+id+" with a higher revision", "backup %[1]s, which has a higher revision but an earlier date. "+byFile, id)
-	}
-
-	slices.SortFunc(found.Moved, func(a, b *snapshot.Backup) int { return b.Started.Compare(a.Started) })
-	for _, b := range found.Moved {
+	slices.SortFunc(moved, func(a, b *snapshot.Backup) int { return b.Started.Compare(a.Started) })
+	for _, b := range moved {
 		add("backup "+b.ID+" from other addresses",
 			"backup %[1]s from %[2]s, the last before the addresses changed. "+byFile, b.ID, b.Writer())
 	}
