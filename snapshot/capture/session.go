@@ -69,6 +69,7 @@ func (s *session) close() { s.member.close() }
 // run captures changes until the first failure. It stores the changes already received, and returns the error.
 func (s *session) run(ctx context.Context) error {
 	s.buffer = newBuffer(s.start)
+	s.buffer.backlogEnd = s.head
 	s.recentLeases = map[int64]int64{}
 	s.receivedAt = s.Now()
 	s.caughtUpAt = s.receivedAt

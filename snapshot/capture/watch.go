@@ -24,8 +24,12 @@ const segmentSize = 4 << 20
 
 // buffer holds the complete revisions that were received but not yet written.
 type buffer struct {
-	full  chan struct{} // signaled when the segment reaches segmentSize
+	full  chan struct{} // signaled when the segment reaches segmentSize or backlogEnd
 	taken chan struct{} // signaled when take empties the buffer
+
+	// backlogEnd is the last revision that etcd wrote before the watch began. A segment ends there, so that the revisions
+	// that arrive in time do not share a segment that is marked as [changelog.Header.Late].
+	backlogEnd int64
 
 	mu      sync.Mutex
 	segment *changelog.Segment
@@ -62,7 +66,7 @@ func (b *buffer) add(ctx context.Context, received time.Time, events []byte, lea
 		s.TTL[id] = 0
 	}
 
-	full := len(s.Records) >= segmentSize
+	full := len(s.Records) >= segmentSize || s.Last == b.backlogEnd
 	if full {
 		drain(b.taken)
 		signal(b.full)

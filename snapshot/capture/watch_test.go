@@ -50,6 +50,23 @@ func TestAPartOfARevisionIsNeverTaken(t *testing.T) {
 	expect.Equal(t, "records", records(t, s), 3)
 }
 
+// Otherwise, a restore would take the first interval of each capture for a pause.
+func TestTheBacklogEndsASegment(t *testing.T) {
+	r := newReceiver()
+	r.buffer.backlogEnd = 11
+	done := make(chan error, 1)
+	go func() { done <- r.receive(t.Context(), puts(1, 10, 11, 12)) }()
+
+	select {
+	case <-r.buffer.full:
+	case err := <-done:
+		t.Fatalf("the watch has gone on after the backlog, and returned %v", err)
+	}
+	expect.Equal(t, "end of the first segment", r.buffer.take().Last, 11)
+	expect.NoError(t, <-done)
+	expect.Equal(t, "end of the second segment", r.buffer.take().Last, 12)
+}
+
 func TestRevisionsOutOfOrderEndTheWatch(t *testing.T) {
 	for _, revisions := range [][]int64{{11}, {10, 12}, {10, 9}} {
 		if err := newReceiver().receive(t.Context(), puts(1, revisions...)); !errors.Is(err, errSkipped) {
