@@ -89,7 +89,9 @@ func (c *Catalog) preferHigherRevision(ctx context.Context, listed []Listing, w 
 		isPassed := slices.ContainsFunc(found.Passed, func(p Passed) bool { return p.Listing.ID == l.ID })
 		return l.Lineage != byDate.Cluster.Lineage || l.revision() <= byDate.Period().Last || isPassed
 	})
-	slices.SortFunc(higher, func(a, b Listing) int { return cmp.Or(cmp.Compare(b.revision(), a.revision()), cmp.Compare(b.ID, a.ID)) })
+	slices.SortFunc(higher, func(a, b Listing) int {
+		return cmp.Or(cmp.Compare(b.revision(), a.revision()), cmp.Compare(b.ID, a.ID))
+	})
 
 	for _, l := range higher {
 		b, err := c.Read(ctx, l)

@@ -21,6 +21,11 @@ const (
 	LatestRehearsed = "latest-rehearsed"
 )
 
+// IsKeyword reports whether ref is "latest", "latest-rehearsed" or "@TIME", whose meaning depends on the store's content.
+func IsKeyword(ref string) bool {
+	return ref == Latest || ref == LatestRehearsed || strings.HasPrefix(ref, "@")
+}
+
 // Resolve finds the backup that ref names. ref is an id, a unique id prefix, "latest", "latest-rehearsed" or "@TIME".
 // "@TIME" selects the newest backup that started at or before TIME, compared in whole seconds. TIME has the format of
 // RFC 3339 or of backup ids. Resolve returns [fail.ErrUsage] if ref is unknown or ambiguous.
@@ -68,7 +73,7 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 		listed = slices.DeleteFunc(listed, s.Skip)
 	}
 
-	if s.Ref == Latest || s.Ref == LatestRehearsed || strings.HasPrefix(s.Ref, "@") {
+	if IsKeyword(s.Ref) {
 		found, err = c.findByKeyword(ctx, listed, s)
 	} else {
 		found.Backup, err = c.findByPrefix(ctx, listed, s.Ref)

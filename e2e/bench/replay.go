@@ -64,11 +64,11 @@ func (t *tools) replayJobs(g *gateway, prefix string, b *snapshot.Backup) (jobs 
 	restored := t.path("now.etcd")
 	for _, args := range [][]string{
 		{"restore", "now", "--data-dir", restored},
-		{"restore", "latest", "--data-dir", restored},
+		{"restore", b.ID, "--data-dir", restored},
 		{"snapshot", "log", "--since", b.Finished.Format(time.RFC3339Nano)},
 	} {
 		jobs = append(jobs, job{
-			name:  fmt.Sprintf("`%s %s`, db of %d MiB", args[0], args[1], b.DB.Size>>20),
+			name:  fmt.Sprintf("`%s %s`, db of %d MiB", args[0], strings.Replace(args[1], b.ID, "ID", 1), b.DB.Size>>20),
 			steps: []pipeline{{slices.Concat([]string{t.etcdha}, args, []string{"--store", g.url(prefix), "--identity", t.identity})}},
 			env:   g.env(), clear: []string{restored},
 		})

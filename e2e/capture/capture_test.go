@@ -64,8 +64,8 @@ func TestAllDisksBurn(t *testing.T) {
 	}
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...),
 		"Restoring to \"now\" would lose at most the last")
-	_, stderr, _ := e2etest.Etcdha(t, c.ReadArgs("restore", "latest", "--data-dir", filepath.Join(t.TempDir(), "data"))...)
-	e2etest.ExpectAll(t, stderr, "use 'now' instead of the backup id")
+	backup := e2etest.BackupIDs(t, c.Store)[0]
+	c.ExpectFailure(0, []string{"restore", backup, "--data-dir", filepath.Join(t.TempDir(), "data")}, "use 'now' instead of the backup id")
 }
 
 // A lease that has long expired when it is replayed loses nothing: its keys are there until the revision at which they went.
@@ -165,8 +165,9 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 	if err := os.RemoveAll(c.Store); err != nil {
 		t.Fatal(err)
 	}
-	client, out := e2etest.RestoreAndServe(t, first, c.ReadArgs("restore", "now")...)
-	e2etest.ExpectAll(t, out, "the store is not responding: using the standby")
+	c.ExpectFailure(11, []string{"restore", "now", "--data-dir", first}, fmt.Sprint("--rev ", last))
+	client, out := e2etest.RestoreAndServe(t, first, c.ReadArgs("restore", "now", "--rev", fmt.Sprint(last))...)
+	e2etest.ExpectAll(t, out, "the store cannot be used: using the standby")
 	if got := e2etest.HashAt(t, client, last); got.Hash != want.Hash || got.CompactRevision != want.CompactRevision {
 		t.Errorf("HashKV is %v, was %v", got, want)
 	}

@@ -129,11 +129,27 @@ func (s *verdictStory) restoreArgs(dir string, more ...string) []string {
 		"--endpoints", "unix://" + dir + "/none", "--command-timeout=100ms", "--dial-timeout=100ms"}, more...)
 }
 
+// restore runs a restore. If that asks, as when a store cannot be read, it takes the first choice.
+func (s *verdictStory) restore(dir string, more ...string) (stderr string, code int) {
+	_, stderr, code = e2etest.Etcdha(s.T, s.restoreArgs(dir, more...)...)
+	if choices := e2etest.Choices(stderr); code == 11 && len(choices) > 0 {
+		_, stderr, code = e2etest.Run(s.T, "sh", "-c", choices[0])
+	}
+	return stderr, code
+}
+
+func (s *verdictStory) mustRestore(dir string, more ...string) {
+	s.T.Helper()
+	if stderr, code := s.restore(dir, more...); code != 0 {
+		s.T.Fatalf("restore: exit %d\n%s", code, stderr)
+	}
+}
+
 // compare fails if a restore refutes a safe verdict. It returns the level on which all outputs and the alerts agree, or "".
 func (s *verdictStory) compare(changed time.Time) (level, seen string) {
 	claims, open, dir := s.claims(), s.alerts.texts(), s.T.TempDir()
 	defer func() { _ = os.RemoveAll(dir) }() // each WAL takes 64 MB
-	_, stderr, code := e2etest.Etcdha(s.T, s.restoreArgs(dir)...)
+	stderr, code := s.restore(dir)
 	restored := -1 // as the counter of another cluster
 	if code == 0 {
 		restored = s.counterIn(dir)

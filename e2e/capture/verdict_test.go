@@ -186,7 +186,7 @@ func (s *verdictStory) runClone() func() {
 func (s *verdictStory) runStaging() func() {
 	s.T.Log("staging is restored from our backups, and takes a backup")
 	staging := newMember(s.T)
-	e2etest.MustEtcdha(s.T, s.restoreArgs(staging.dir, staging.restoreFlags()...)...)
+	s.mustRestore(staging.dir, staging.restoreFlags()...)
 	return s.saveOther(staging)
 }
 
@@ -273,7 +273,7 @@ func (s *verdictStory) loseDisk() func() {
 	s.whileStopped(`rm -r "$1"`)
 	return func() {
 		dir := filepath.Join(s.T.TempDir(), "data")
-		e2etest.MustEtcdha(s.T, s.restoreArgs(dir, s.member.restoreFlags()...)...)
+		s.mustRestore(dir, s.member.restoreFlags()...)
 		restored := s.counterIn(dir)
 		s.writes = slices.DeleteFunc(s.writes, func(w write) bool { return w.number > restored })
 		known := e2etest.BackupIDs(s.T, s.Store)

@@ -159,7 +159,8 @@ func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
 	s.expectLatest(backup{id: newest.id, key: newest.key}, settleNights)
 }
 
-// The saves move to another name, as when a configuration begins to apply. A clone with its own name does not count.
+// The saves move to another name, as when a configuration begins to apply. A clone with its own name cannot be told
+// from a move, as long as all its backups are newer.
 func TestNewerBackupsUnderAnotherName(t *testing.T) {
 	rounds.FullOnly(t)
 	s := newSite(t, 1)
@@ -169,11 +170,16 @@ func TestNewerBackupsUnderAnotherName(t *testing.T) {
 	for range 4 {
 		s.save(clone, "--cluster=staging")
 	}
-	s.expectLatest(newest, settleNights)
+	out, err := s.restoreLatest()
+	if !errors.Is(err, fail.ErrUnsafe) {
+		t.Fatalf("latest is not refused: %v\n%s", err, out)
+	}
+	s.expectLineGives(out, "etcdha restore "+newest.id, newest)
+
 	for range 4 {
 		newest = s.save(s.member, "--cluster=production")
 	}
-	s.expectLineGives(s.refusal(), "etcdha restore latest", newest)
+	s.expectLineGives(s.refusal(), "etcdha restore "+newest.id, newest)
 	s.must("%s --apply", s.printedLine(s.must(pruneLine+" --quiet", s.store), "etcdha snapshot prune"))
 	s.expectBackups(1 + 4 + 3)
 }
@@ -187,7 +193,7 @@ func TestAnotherNameAfterAChangeOfMembers(t *testing.T) {
 
 	s.now = s.now.Add(2 * month)
 	newest := s.save(s.member, "--cluster=production")
-	s.expectLineGives(s.refusal(), "etcdha restore latest", newest)
+	s.expectLineGives(s.refusal(), "etcdha restore "+newest.id, newest)
 }
 
 // Commit 970e4329 wrote this store for one member whose address changed before each of four saves.

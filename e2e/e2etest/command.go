@@ -52,6 +52,16 @@ func TryRun(t *testing.T, name string, args ...string) error {
 	return wait.That(code == 0, "%s %s: exit %d\n%s%s", filepath.Base(name), strings.Join(args, " "), code, stdout, stderr)
 }
 
+// Choices returns the command lines that a refusal offers, in their order. A shell can run each of them.
+func Choices(stderr string) (lines []string) {
+	for line := range strings.Lines(stderr) {
+		if args, ok := strings.CutPrefix(strings.TrimSpace(line), "etcdha "); ok {
+			lines = append(lines, Tool("etcdha")+" "+args)
+		}
+	}
+	return lines
+}
+
 // With returns a copy of args with more arguments at its end.
 func With(args []string, more ...string) []string {
 	return append(append([]string{}, args...), more...)

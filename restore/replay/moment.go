@@ -26,6 +26,9 @@ type Moment struct {
 	// finally recorded in the log.
 	Uncaptured time.Time
 
+	// CaughtUp is the last of the revisions that were recorded late. It is set only if Uncaptured is.
+	CaughtUp int64
+
 	// Others are additional revisions that match the requested time, because the clock of the host that wrote the change
 	// log was set back.
 	Others []int64
@@ -59,12 +62,6 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		// Replay again and compare every HashKV, to find the last revision that matches.
 		m.everyHash = true
 		return m.buildFromBackup(ctx, path)
-	}
-
-	if m.Standby != nil && (errors.Is(err, seal.ErrNoIdentity) || errors.Is(err, fail.ErrVerification)) {
-		err = fail.ReplaceHint(err, "%s\nthe standby db is at revision %d. To use only that db, run the command without a store: "+
-			"add --config /dev/null, omit --store, and unset ETCDHA_STORE",
-			fail.Hint(err), m.Standby.Revision)
 	}
 	return state, err
 }

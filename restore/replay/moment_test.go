@@ -385,29 +385,3 @@ func TestAnOutageOrACancellationDoesNotDiscardTheStandby(t *testing.T) {
 
 	expect.Equal(t, "warnings", l.warnings.String(), "")
 }
-
-func TestAFailedBuildOffersTheStandbyAlone(t *testing.T) {
-	for _, test := range []struct {
-		name      string
-		backup    seal.Options
-		damage    func(*lineage)
-		isOffered bool
-	}{
-		{"a damaged backup", plain, func(l *lineage) { flipLastByte(l.backupFile(0)) }, true},
-		{"a lost key", toLostKey(), func(*lineage) {}, true},
-		{"an outage", plain, func(l *lineage) { l.store.unavailable = l.backups[0].ID }, false},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			l := newLineage(t)
-			l.backUp(test.backup)
-			l.capture(l.put("3"))
-			test.damage(l)
-			m := l.history().At(3)
-			m.Standby = &Standby{State: State{Backup: "another", Revision: 9}, dir: standbyDir(t.TempDir())}
-
-			_, err := l.build(m)
-
-			expect.Equal(t, "the standby is offered", strings.Contains(fail.Hint(err), "the standby db is at revision 9"), test.isOffered)
-		})
-	}
-}

@@ -37,7 +37,17 @@ func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
 
 	chosen := readings[max(i, 0)]
 	m := h.At(chosen.Revision)
-	m.Uncaptured = chosen.Late
+	if !chosen.Late.IsZero() {
+		// Damage after the first late revisions only limits how far the log can be replayed.
+		end, err := h.log.EndOfDelay(ctx, m.span, m.Revision)
+		if end > m.Revision {
+			m.Uncaptured = chosen.Late
+			m.CaughtUp = end
+		} else if err != nil {
+			return nil, err
+		}
+	}
+
 	for _, r := range readings {
 		if r.Revision != chosen.Revision {
 			m.Others = append(m.Others, r.Revision)

@@ -172,7 +172,10 @@ const (
 	newest = `now --cluster="$LINEAGE"`
 
 	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. " +
-		"Add that flag to each command that uses `now`."
+		"Add that flag to each command that uses `now`. " + ifRefused
+
+	ifRefused = "If a store cannot be read, or an emergency backup is newer, `now` is refused with a command for each choice. " +
+		"Use the id and any --rev of your choice in place of each `now`."
 )
 
 // lineageSetting returns the shell assignment of LINEAGE. A lineage is a series of backups from one unbroken history of a

@@ -51,7 +51,7 @@ func (c *Cluster) installerDataLost() Disaster {
 	d := Disaster{
 		Title: "All data are lost",
 		When: "Everything after the newest moment in the store is lost. To restore an earlier moment, add --at TIME to snapshot get. " +
-			"On new hosts, first install " + c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain + ".",
+			ifRefused + " On new hosts, first install " + c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain + ".",
 	}
 
 	ofLineage := ` --cluster="$LINEAGE"` + c.storeFlags

@@ -36,7 +36,9 @@ func (q Query) compare(a, b *candidate) int {
 			byRevision = -byRevision
 		}
 		isCaptured := func(a *candidate) bool { return a.Moment != nil && a.Moment.Uncaptured.IsZero() }
-		byRevision = cmp.Or(prefer(isCaptured), prefer(func(a *candidate) bool { return a.Moment != nil }), byRevision)
+
+		// As in a single store, a backup's history is preferred to a change log that was paused at the moment.
+		byRevision = cmp.Or(prefer(isCaptured), prefer(func(a *candidate) bool { return a.Moment == nil }), byRevision)
 	}
 
 	// An unreadable change log may hold later changes. Prefer its store, so that the caller sees the error.

@@ -220,12 +220,11 @@ func nameOf(id string) string {
 //	lost=15     the segment with revision 15 is missing
 //	damaged=15  that segment is damaged
 //	until=30    the cluster wrote nothing more until minute 30
-//	late        the changes were captured with a delay
+//	resumed=30  the capture was paused, and received two more revisions at minute 30, and a third one in time at minute 31
 func (s *fakeStore) addLog(letter string, from, to int, w words) {
 	log := &changelog.Log{Store: s, Cluster: "c", Lineage: lineageOf(letter)}
 	var end changelog.Header
 	appendSegment := func(header changelog.Header, records []byte) (key string) {
-		header.Late = w.has("late")
 		segment := &changelog.Segment{Header: header, Records: records}
 		must.Do(log.Append(context.Background(), end, segment, seal.Options{Compression: seal.None}, nil))
 		end = segment.Header
@@ -245,6 +244,13 @@ func (s *fakeStore) addLog(letter string, from, to int, w words) {
 		}
 	}
 
+	if w.has("resumed") {
+		for i := range 3 {
+			at := minute(w.number("resumed", 0) + i/2)
+			header := changelog.Header{First: end.Last + 1, Last: end.Last + 1, Since: at, Until: at, Late: i < 2}
+			appendSegment(header, changelog.AppendRevision(nil, at, nil))
+		}
+	}
 	if w.has("until") {
 		appendSegment(changelog.Header{First: end.Last + 1, Last: end.Last, Since: end.Until, Until: minute(w.number("until", 0))}, nil)
 	}

@@ -22,6 +22,8 @@ type OtherName struct {
 	// name, and the members have the same addresses. If Name has only one backup, that backup must be more than a day
 	// newer than the last backup under the original name.
 	HasMoved bool
+
+	store Store // where a [LatestPolicy] has found Newest
 }
 
 // FindOtherName returns another cluster name whose newer backups continue the history of b, or nil. It prefers a name with

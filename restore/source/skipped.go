@@ -50,6 +50,21 @@ func suspiciousSince(oldest, trusted *snapshot.Backup) time.Time {
 	return trusted.Started
 }
 
+// newerEmergency returns the cluster's emergency backup with the highest revision, if the choice does not reach that
+// revision. Otherwise it returns nil.
+func (c *Choice) newerEmergency() (newest *snapshot.Backup) {
+	for _, b := range c.Later {
+		isOurs := b.Cluster.Lineage == c.Backup.Cluster.Lineage || b.Follows(c.Backup.Manifest)
+		if b.Kind != snapshot.KindEmergency || !isOurs || b.Period().Last <= c.Revision {
+			continue
+		}
+		if newest == nil || b.Revision >= newest.Revision {
+			newest = b
+		}
+	}
+	return newest
+}
+
 // OtherLineage returns the newest trusted backup of the other lineages in the store, or nil if none can be read.
 func (c *Choice) OtherLineage(ctx context.Context) *snapshot.Backup {
 	all := *c.Catalog

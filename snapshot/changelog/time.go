@@ -103,3 +103,32 @@ func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, 
 
 	return r, err
 }
+
+// EndOfDelay returns the last of the revisions that follow the given revision and were received late; see [Header.Late]. It
+// returns the given revision if the next one was received in time. After an error, the result is the last such revision
+// that was found.
+func (l *Log) EndOfDelay(ctx context.Context, span Span, revision int64) (int64, error) {
+	if revision >= span.Last {
+		return revision, nil
+	}
+
+	err := l.walk(ctx, Position{Number: span.objectOf(revision + 1).from}, func(_ *object, h *Header, _ io.Reader) error {
+		if h.Last <= revision {
+			return nil
+		}
+		if !h.Late || h.Last > span.Last {
+			return errStop
+		}
+		if err := l.checkSignature(h); err != nil {
+			return err
+		}
+
+		revision = h.Last
+		return nil
+	})
+	if errors.Is(err, errStop) {
+		err = nil
+	}
+
+	return revision, err
+}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -35,7 +38,9 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 		return nil, err
 	}
 
-	q.Live = o.Live(c)
+	// The policy may run a second query, and a cluster that is down takes long to fail.
+	live := sync.OnceValue(func() *pb.StatusResponse { return o.Live(c)(ctx) })
+	q.Live = func(context.Context) *pb.StatusResponse { return live() }
 	if o.Standby != nil {
 		q.Standby = o.Standby.Lineage
 	}
@@ -44,12 +49,11 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 		return nil, o.Store.WithNearby(ctx, c, err, stores.Open...)
 	}
 
-	source.WarnOfPassed(c.Log, choice.Passed)
-	if (q.Ref == snapshot.Latest || q.Ref == source.Now) && !q.HasMoment() {
-		if err := o.checkNewest(ctx, c, q.Ref, choice); err != nil {
-			return nil, err
-		}
+	if err := o.checkChoice(ctx, c, q, choice); err != nil {
+		return nil, err
 	}
+
+	source.WarnOfPassed(c.Log, choice.Passed)
 	if choice.Moment == nil || q.Ref != source.Now {
 		choice.Catalog.WarnOfSuspicious(q.Ref, choice.Backup, choice.Later)
 	}

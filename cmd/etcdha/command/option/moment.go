@@ -80,6 +80,7 @@ func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg st
 		return nil, fail.Usagef("%s is empty", FileOrID)
 	}
 
+	from.lacksArgument = arg == ""
 	if arg == "" || arg == source.Now && o.IsGiven(c) {
 		src, err = o.find(ctx, c, from)
 	} else {

@@ -134,20 +134,21 @@ func NextAfter(findings []membership.Finding) string {
 
 // Retype returns the command line with another first argument, without passwords.
 func Retype(c *cmdline.Call, arg string) string {
-	retyped := *c
-	retyped.Args = append([]string{arg}, c.Args[min(1, len(c.Args)):]...)
-	return RetypeWithout(&retyped)
+	return retype(c, append([]string{arg}, c.Args[min(1, len(c.Args)):]...))
 }
 
 // RetypeWithout returns the command line without the given flags, and without passwords.
-func RetypeWithout(c *cmdline.Call, omitted ...string) string {
+func RetypeWithout(c *cmdline.Call, omitted ...string) string { return retype(c, c.Args, omitted...) }
+
+// retype returns the command line with other arguments, and without passwords and the omitted flags.
+func retype(c *cmdline.Call, args []string, omitted ...string) string {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
 		isConnection := flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
 		return isConnection || slices.Contains(omitted, flag)
 	})
 
 	line := c.Name
-	for _, arg := range c.Args {
+	for _, arg := range args {
 		line += " " + text.Quote(arg)
 	}
 	return line + c.Repeat(others...) + RepeatConnection(c)

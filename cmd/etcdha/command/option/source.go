@@ -36,9 +36,15 @@ type Source struct {
 	// Standby is the db that "restore follow" keeps up to date in the target data directory, or nil.
 	Standby *replay.Standby
 
-	Restores bool           // set by a command that restores, or previews a restore; see checkNewest
+	// IsFinal is set if a cluster is going to run on the data; see [source.LatestPolicy.Final].
+	IsFinal bool
+
+	Restores bool           // set by a command that restores, or previews a restore; see checkChoice
 	Lenient  bool           // apply changes even if a HashKV check fails
 	Stores   *source.Stores // nil until OpenStores is called
+
+	// lacksArgument is set if the user has given only --at or --rev, and no argument for the snapshot.
+	lacksArgument bool
 
 	// live caches the settings for connecting to the running cluster. It is nil until they are first needed.
 	live *snapshot.EtcdConfig

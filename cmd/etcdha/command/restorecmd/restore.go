@@ -46,9 +46,9 @@ type restoreOptions struct {
 	own    *etcdflags.Setup // how this host runs etcd
 	result restoreResult
 
-	// fallBack is called when a store that the user did not name has failed. It returns the local db of "restore follow", to be
-	// restored instead. The field may be nil.
-	fallBack func(why error) *source.Source
+	// fallBack is called when the store has failed. It returns the local db of "restore follow", to be restored instead, or a
+	// refusal. The field may be nil.
+	fallBack func(why error) (*source.Source, error)
 }
 
 func (o *restoreOptions) flags() []cli.Flag {

@@ -22,10 +22,10 @@ import (
 // fileIDOrDirs is the argument placeholder of restore, which also accepts members' data directories.
 const fileIDOrDirs = option.FileOrID + "|DIR..."
 
-// withSource opens the source of the restore, and calls use with it. If a store that the user did not name fails, it retries
-// with the standby db (the local copy kept by "restore follow"). The callback may thus run twice, so it must clean up after a
-// failure.
+// withSource opens the source of the restore, and calls use with it. If the store fails, it may retry with the standby db (the
+// local copy kept by "restore follow"). The callback may thus run twice, so it must clean up after a failure.
 func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use func(*source.Source) error) error {
+	o.source.IsFinal = !o.preview.wanted
 	src, done, err := o.openSource(ctx, c)
 	if err != nil {
 		return err
@@ -37,7 +37,12 @@ func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use fu
 	if o.fallBack == nil || !isOfStore {
 		return err
 	}
-	return use(o.fallBack(err))
+
+	src, err = o.fallBack(err)
+	if err != nil {
+		return err
+	}
+	return use(src)
 }
 
 // openSource opens the source of the restore. The caller must call done, which removes temporary files.

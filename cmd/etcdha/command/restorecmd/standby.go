@@ -17,7 +17,6 @@ import (
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage"
-	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // need implements [option.Store.Need]. A standby db can be restored without a store.
@@ -58,60 +57,118 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 	return o.storeOrStandby(ctx, c, standby)
 }
 
-// storeOrStandby opens the requested time or revision in the store. If the store is unavailable, or has older data than
-// the standby db, it uses the standby db alone.
+// storeOrStandby opens the requested time or revision in the store. It uses the standby db alone if the store has older
+// data. If the store cannot be read, the user has to ask for the standby db by its revision.
 func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
 	store := &o.source.Store
-	alone := source.FromStandby(standby, cmdline.Now)
-	fits := o.fits(c, standby)
-	at := fmt.Sprintf("revision %d of %s/%s, dated %s", standby.Revision, standby.Cluster, standby.Lineage,
-		standby.Time.UTC().Format(time.RFC3339))
-	switch {
-	case len(store.URLs.Value()) > 0:
+	hasStore := len(store.URLs.Value()) > 0
+	switch fits := o.fits(c, standby); {
+	case fits && hasStore:
 	case fits:
-		return alone, nil
+		return source.FromStandby(standby, cmdline.Now), nil
+	case hasStore:
+		src, err := o.moment.OpenOnly(ctx, c, &o.source)
+		return src, withHintLine(err, "to restore the standby at "+describeStandby(standby)+
+			": use \"now\", add --config /dev/null, and omit --store and ETCDHA_STORE")
 	default:
 		return nil, fail.WithHint(fail.Usagef("no store was given, so only the standby db can be restored. That db contains the data as of %s",
-			at),
+			describeStandby(standby)),
 			"to restore another revision, another time or another cluster, pass --store")
 	}
 
-	if err := store.Ping(ctx, c, failoverStoreTimeout); errors.Is(err, storage.ErrUnavailable) && fits {
-		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)
-		return alone, nil
+	// A preview changes nothing, and --rev names the revision of the standby. In both cases, newer data does not matter.
+	isExact := o.moment.IsGiven(c)
+	if err := store.Ping(ctx, c, failoverStoreTimeout); errors.Is(err, storage.ErrUnavailable) {
+		return o.withoutStore(c, standby, err, isExact || o.preview.wanted)
 	}
 
-	withoutStore := "to restore the standby at " + at + ": use \"now\", add --config /dev/null, and omit --store and ETCDHA_STORE"
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
-	if store.IsImplied() && fits && ctx.Err() == nil {
-		fallBack := func(err error) *source.Source {
-			c.Log.Warn("the stores configured in "+store.Settings.File+" cannot be used: using the standby, which is at "+at, "error", err)
-			return alone
-		}
-		if err != nil {
-			return fallBack(err), nil
-		}
-		if err := checkContinues(ctx, src, standby); err != nil {
-			return fallBack(err), nil
-		}
-		o.fallBack = fallBack
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
 	}
 
+	suffices := isExact || o.preview.wanted && store.IsImplied()
+	if err != nil {
+		return o.withoutStore(c, standby, err, suffices || store.IsImplied() && o.lacksCluster(err))
+	}
+	return o.newerOf(c, src, standby, suffices)
+}
+
+// lacksCluster reports whether all stores were read, and err only says that no backup in them can be chosen.
+func (o *restoreOptions) lacksCluster(err error) bool {
+	wereRead := o.source.Stores != nil && len(o.source.Stores.Failed) == 0
+	return wereRead && errors.Is(err, fail.ErrUsage) && !errors.Is(err, option.ErrChoice)
+}
+
+// newerOf chooses between the data in the store and the standby db. See [restoreOptions.withoutStore] for suffices.
+func (o *restoreOptions) newerOf(c *cmdline.Call, src *source.Source, standby *replay.Standby, suffices bool) (*source.Source, error) {
+	if src.Backup == nil { // a file with the name "now"
+		return src, nil
+	}
+
+	// The default configuration file at the standby's site may describe a different cluster.
+	isOther := src.Backup.Cluster.Lineage != standby.Lineage
+	isOlder := src.Backup.Started.Before(standby.Time)
+	isImplied := o.source.Store.IsImplied()
 	switch {
-	case err != nil:
-		return nil, fail.ReplaceHint(err, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+withoutStore))
-	case !fits || src.Backup == nil:
-	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
+	case !isOther:
+	case isImplied || suffices && isOlder:
+		return o.withoutStore(c, standby, fmt.Errorf("backup %s and the standby are from different cluster histories (lineages); "+
+			"to restore the backup instead of the standby, pass --store", src.Name), true)
+	case isOlder:
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
 		return nil, fail.WithHint(fail.Usagef("\"now\" is ambiguous: in the store it selects lineage (cluster history) %s, "+
 			"but the standby has a different lineage. The selected lineage's newest backup is older than the standby", other),
-			"to restore from the store, add --cluster %s\n%s", other, withoutStore)
-	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
-		c.Log.Warn("using the standby, because it has newer data than the store. The standby is at "+at, "store", src.LastRevision())
-		o.fallBack = nil
-		return alone, nil
+			"to restore from the store, add --cluster %s\n%s", other, o.standbyLine(c, standby))
+	default:
+		return src, nil
 	}
+
+	if src.LastRevision() < standby.Revision {
+		c.Log.Warn("using the standby, because it has newer data than the store. The standby is at "+describeStandby(standby),
+			"store", src.LastRevision())
+		return source.FromStandby(standby, cmdline.Now), nil
+	}
+
+	suffices = suffices || src.LastRevision() == standby.Revision
+	o.fallBack = func(err error) (*source.Source, error) { return o.withoutStore(c, standby, err, suffices) }
 	return src, nil
+}
+
+// withoutStore handles a store that cannot supply the data. If suffices is true, the store has nothing that the user wants
+// and the standby db lacks, so it returns the standby db. Otherwise it refuses.
+func (o *restoreOptions) withoutStore(c *cmdline.Call, standby *replay.Standby, why error, suffices bool) (*source.Source, error) {
+	if suffices {
+		c.Log.Warn("the store cannot be used: using the standby, which is at "+describeStandby(standby), "error", why)
+		return source.FromStandby(standby, cmdline.Now), nil
+	}
+
+	// A wrong command line and damaged data keep their exit codes.
+	isExplained := errors.Is(why, option.ErrChoice) || errors.Is(why, fail.ErrUsage) || errors.Is(why, fail.ErrVerification)
+	if !isExplained && o.source.IsFinal {
+		why = fail.As(fail.ErrUnsafe, fmt.Errorf("the store cannot be read, and may have newer data than the standby: %w", why))
+	}
+	return nil, withHintLine(why, o.standbyLine(c, standby))
+}
+
+// standbyLine returns the part of a hint with the command line that restores the standby db, even without the store.
+func (o *restoreOptions) standbyLine(c *cmdline.Call, standby *replay.Standby) string {
+	until := standby.Time
+	if standby.Complete.After(until) { // an idle cluster
+		until = standby.Complete
+	}
+	return fmt.Sprintf("to restore the standby at revision %d, which is %s, without the store:\n  %s",
+		standby.Revision, option.Age(until), o.source.CommandWith(c, source.Now, standby.Revision))
+}
+
+func describeStandby(standby *replay.Standby) string {
+	return fmt.Sprintf("revision %d of %s/%s, dated %s", standby.Revision, standby.Cluster, standby.Lineage,
+		standby.Time.UTC().Format(time.RFC3339))
+}
+
+// withHintLine appends a line to the hint of err. It returns nil for a nil error.
+func withHintLine(err error, line string) error {
+	return fail.ReplaceHint(err, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+line))
 }
 
 // fits reports whether the standby db matches the cluster and the point in time that the user has asked for.
@@ -121,24 +178,6 @@ func (o *restoreOptions) fits(c *cmdline.Call, standby *replay.Standby) bool {
 	isChosen := c.IsSet("cluster") || store.HasCluster(c) && !store.Settings.IsDefault
 	hasCluster := !isChosen || name == standby.Cluster && cmp.Or(lineage, standby.Lineage) == standby.Lineage
 	return hasCluster && (!o.moment.IsGiven(c) || o.moment.Revision == standby.Revision)
-}
-
-// checkContinues returns an error if a backup cannot be restored in place of the standby db (the copy that "restore follow"
-// keeps up to date). The backup may come from an unrelated cluster, because the configuration file at the standby's site may
-// describe a different cluster.
-func checkContinues(ctx context.Context, src *source.Source, standby *replay.Standby) error {
-	if src == nil || src.Backup == nil {
-		return nil
-	}
-	if src.Backup.Cluster.Lineage != standby.Lineage {
-		return fmt.Errorf(
-			"backup %s and the standby are from different cluster histories (lineages); to restore the backup instead of the standby, pass --store",
-			src.Name)
-	}
-	if opens, err := src.Catalog.Decrypts(ctx, src.Backup); !opens {
-		return cmp.Or(err, seal.ErrNoIdentity)
-	}
-	return nil
 }
 
 // failoverStoreTimeout is how long a failover waits for a store, which may have been lost with the primary site.

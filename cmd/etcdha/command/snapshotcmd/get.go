@@ -69,6 +69,7 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.kubernetes {
 		ctx = diskspace.With(ctx, diskspace.Urgent)
 	}
+	o.source.IsFinal = o.kubernetes
 
 	if o.moment.IsGiven(c) && len(c.Args) == 1 && !option.IsObject(c.Args[0]) {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
