@@ -52,5 +52,6 @@ func TestEveryStoreIsRead(t *testing.T) {
 	last = c.Put("/a", "in the other store")
 	standbyHas(t, standby, last)
 	e2etest.ExpectAll(t, follower.Log(), "switching the standby to another store")
-	restores(last, "now")
+	c.ExpectFailure(11, []string{"restore", "now", "--data-dir", t.TempDir(), "--store", first}, id, fmt.Sprint("--rev ", last))
+	restores(last, id, "--rev", fmt.Sprint(last))
 }

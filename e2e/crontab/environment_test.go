@@ -28,8 +28,7 @@ func TestAClockFallsBack(t *testing.T) {
 	e2etest.ExpectAll(t, s.must(pruneLine, s.store), "highest revision")
 	out, err := s.restoreLatest()
 	s.expectRestored(newest, out, err)
-	expect.Omits(t, out, "WARN")
-	expect.Contains(t, s.must("etcdha snapshot verify latest --store %s", s.store), newest.id)
+	expect.Contains(t, s.must("etcdha snapshot get latest %s/latest.db --store %s", s.dir, s.store), newest.id)
 
 	if b := s.night(s.member); b.output != "" {
 		t.Errorf("with the right clock:\n%s", b.output)

@@ -159,8 +159,7 @@ func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
 	s.expectLatest(backup{id: newest.id, key: newest.key}, settleNights)
 }
 
-// The saves move to another name, as when a configuration begins to apply. A clone with its own name cannot be told
-// from a move, as long as all its backups are newer.
+// The saves move to another name, as when a configuration begins to apply. A clone with its own name does not count.
 func TestNewerBackupsUnderAnotherName(t *testing.T) {
 	rounds.FullOnly(t)
 	s := newSite(t, 1)
@@ -170,12 +169,7 @@ func TestNewerBackupsUnderAnotherName(t *testing.T) {
 	for range 4 {
 		s.save(clone, "--cluster=staging")
 	}
-	out, err := s.restoreLatest()
-	if !errors.Is(err, fail.ErrUnsafe) {
-		t.Fatalf("latest is not refused: %v\n%s", err, out)
-	}
-	s.expectLineGives(out, "etcdha restore "+newest.id, newest)
-
+	s.expectLatest(newest, settleNights)
 	for range 4 {
 		newest = s.save(s.member, "--cluster=production")
 	}

@@ -32,7 +32,7 @@ func standbyCommand() *cli.Command {
 		UsageText: "etcdha restore follow --store s3://bucket/prefix --identity key.txt --data-dir /var/lib/etcd",
 		Description: `Run the command at a second site. It needs only read access to the store. When the first
 site is lost, run 'etcdha restore now' with the same --data-dir. The restore uses the standby
-db, even if the store is unavailable.`,
+db. If the store is unavailable, it prints the line that restores the standby db alone.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.StringFlag{
