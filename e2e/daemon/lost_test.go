@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -75,7 +76,7 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 	wait.Until(t, "the restored cluster is backed up", func(context.Context) error {
 		lines := strings.Split(strings.TrimSpace(list()), "\n")
 		last := lines[len(lines)-1]
-		return wait.That(strings.Contains(last, "-r10000"), "the list ends with %q", last)
+		return wait.That(regexp.MustCompile(`-r\d{10,}-`).MatchString(last), "the list ends with %q", last)
 	})
 
 	loseDisk(t, c, nil)

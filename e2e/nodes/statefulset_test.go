@@ -119,6 +119,9 @@ func (s *statefulSet) replacesAPod() {
 
 	s.mustStop(s.replaced(steps[0], "pod=etcd-2", "pod=etcd-1"), "2 voters would be left with 1 healthy")
 	s.replacesMember(steps[0])
+	if got := s.types(getRuns); got != runs {
+		s.t.Errorf("a healthy pod has restarted during the replacement: got %s, want %s", got, runs)
+	}
 	s.mustPaste(steps[1])
 	s.sees(inDaemonPod+"member status", "3 voters, 3 healthy")
 
@@ -130,11 +133,8 @@ func (s *statefulSet) replacesAPod() {
 			s.t.Errorf("%s lacks acknowledged writes: %v", pod, lost)
 		}
 	}
-	if got := s.types(getRuns); got != runs {
-		s.t.Errorf("a healthy pod has restarted: got %s, want %s", got, runs)
-	}
-	if diff := cmp.Diff(spec, s.types(getSpec)); diff != "" {
-		s.t.Errorf("the StatefulSet has changed:\n%s", diff)
+	if diff := cmp.Diff(s.replaced(spec, `"new"`, `"existing"`), s.types(getSpec)); diff != "" {
+		s.t.Errorf("the StatefulSet has changed in more than the cluster state:\n%s", diff)
 	}
 }
 
@@ -165,6 +165,7 @@ func (s *statefulSet) restoresABackup() {
 	s.types(etcdctl + "del --prefix /app/; " + etcdctl + "put /app/later value")
 	s.types("echo second-password | " + etcdctl + "user passwd root --interactive=false")
 
+	s.types("kubectl -n db scale statefulset etcd --replicas=0; kubectl -n db set env statefulset/etcd ETCD_INITIAL_CLUSTER_STATE=new")
 	s.restores(id, "monday", want)
 	for _, pod := range etcdPods {
 		s.types("ls " + s.volumeOf(pod) + "/member.*/snap/db")
@@ -221,6 +222,7 @@ func (s *statefulSet) restores(backup, restoreID, want string) {
 			s.t.Errorf("%s differs from %s:\n%s", pod, backup, diff)
 		}
 	}
+	s.sees("kubectl -n db set env statefulset/etcd --list", "ETCD_INITIAL_CLUSTER_STATE=existing")
 	s.sees(s.etcdctl("etcd-0")+"auth status", "Authentication Status: true")
 	s.mustStop(s.etcdctl("etcd-0")+"get /app/1 --rev 1000", "required revision has been compacted")
 }

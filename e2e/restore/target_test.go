@@ -117,7 +117,8 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer, "--initial-advertise-peer-urls="+peer, "--data-dir=etcd")
+	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer, "--initial-advertise-peer-urls="+peer,
+		"--data-dir=etcd", "--bump-revision=0")
 	if !strings.Contains(out, "keep its settings if its --data-dir is "+filepath.Join(dir,
 		"etcd")) || strings.Contains(out, "--initial-cluster-state") {
 		t.Errorf("the restore prints:\n%s", out)
@@ -143,7 +144,7 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 
 	stdout, _, code := e2etest.Etcdha(t, "restore", "check", filepath.Join(dir, "s.db"), "--endpoints", client)
 	e2etest.ExpectExit(t, code, 10, stdout)
-	expect.Contains(t, stdout, "FAIL  revision", "restore again with --kubernetes", "- restart kube-controller-manager")
+	expect.Contains(t, stdout, "FAIL  revision", "restore again, without --bump-revision", "etcdha host restart apiserver")
 	checkAgain := regexp.MustCompile(`- no node has come back yet\. .*:\n    etcdha restore check \S+/s\.db --endpoints`)
 	if !checkAgain.MatchString(stdout) {
 		t.Errorf("the output does not match %s:\n%s", checkAgain, stdout)

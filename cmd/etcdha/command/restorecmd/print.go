@@ -119,6 +119,11 @@ func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *s
 			advice.ByHand.Line(advice.Change{Verb: "apply --target", Names: []string{o.target}}))
 	}
 
+	if slices.Equal(o.member.PeerURLs, []string{host.DefaultPeerURL}) && !o.isForOwnEtcd() {
+		fmt.Fprintf(w, "\nNo other host can join this member, because its peer URL is %s.\n"+
+			"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.\n", host.DefaultPeerURL)
+	}
+
 	var err error
 	switch {
 	case o.isForOwnEtcd():
@@ -138,9 +143,9 @@ func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *s
 	isStandby := src.Backup == nil && src.Replayed != nil
 	if !isStandby && (len(c.Args) == 0 || !option.IsDir(c.Args[0])) {
 		check := fmt.Sprintf("etcdha restore check %s%s --cluster-id %x", text.Quote(src.Name), o.moment.Repeat(c, src), r.ClusterID)
-		when := "Once the cluster is up:"
+		when := ""
 		if r.Report.AuthEnabled {
-			when = "Once the cluster is up, with a login that has the root role:"
+			when = "With a login that has the root role:"
 		}
 		console.PrintThen(w, when, option.AddTypedFlags(c, check))
 	}
@@ -175,10 +180,6 @@ func printFlags(w io.Writer, o restore.Options) error {
 		return err
 	}
 
-	if slices.Equal(o.PeerURLs, []string{host.DefaultPeerURL}) {
-		fmt.Fprintf(w, "\nNo other host can join this member, because its peer URL is %s.\n"+
-			"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.\n", host.DefaultPeerURL)
-	}
 	fmt.Fprint(w, "\nStart the members with these flags, and keep their other settings, such as certificates and client URLs:\n")
 	for _, member := range flags {
 		fmt.Fprintf(w, "\n  etcd")

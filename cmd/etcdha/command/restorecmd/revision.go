@@ -17,7 +17,7 @@ func (o *restoreOptions) completeRevision(c *cmdline.Call) {
 	m.KeepRevision = c.IsSet("bump-revision") && m.BumpRevision == 0
 
 	// etcdutl needs --mark-compacted, so the flag is accepted. The restore refuses it if it contradicts --bump-revision.
-	if !c.IsSet("mark-compacted") || !c.IsSet("bump-revision") && m.MarkCompacted {
+	if !c.IsSet("mark-compacted") || !c.IsSet("bump-revision") {
 		m.MarkCompacted = m.BumpRevision > 0
 	}
 
