@@ -179,7 +179,7 @@ func wantNewMember(t testing.TB, o restore.Options, r *restore.Result) {
 	}
 
 	members := pairs(filepath.Join(snapDir(o), "db"))["members"]
-	own := fmt.Sprintf("%016x = ", r.MemberID)
+	own := fmt.Sprintf("%x = ", r.MemberID)
 	found := false
 	for _, m := range members {
 		found = found || bytes.HasPrefix([]byte(m), []byte(own)) && bytes.Contains([]byte(m), []byte(`"name":"m1"`))

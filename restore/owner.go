@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // Owner is the owner of a restored data directory. etcd does not start if its service
@@ -78,18 +79,10 @@ func defaultOwner(o Options) *Owner {
 // ownerOfOldData returns the owner of the member in dataDir, or else of the member that was last set aside there. It returns
 // nil if there is neither.
 func ownerOfOldData(dataDir string) *Owner {
-	entries, _ := os.ReadDir(dataDir) // a missing directory has no old data
-
-	var owner *Owner
-	for _, e := range entries { // sorted by name, and so by the time in the suffix
-		switch {
-		case e.Name() == "member":
-			return ownerOf(filepath.Join(dataDir, e.Name()))
-		case strings.HasPrefix(e.Name(), "member."):
-			owner = ownerOf(filepath.Join(dataDir, e.Name()))
-		}
+	if dirs := datadir.MemberDirs(dataDir); len(dirs) > 0 {
+		return ownerOf(dirs[0])
 	}
-	return owner
+	return nil
 }
 
 // ownerOf returns the owner of dir or, if dir does not exist, of its nearest existing parent.

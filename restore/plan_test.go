@@ -42,11 +42,11 @@ func TestInvalidCluster(t *testing.T) {
 		{"a member that advertises nothing", change(func(o *restore.Options) { o.PeerURLs = nil }), "--initial-advertise-peer-urls: no valid URLs", ""},
 		{"a member that advertises no URL", change(func(o *restore.Options) { o.PeerURLs = []string{"10.0.0.1"} }), "--initial-advertise-peer-urls: ", ""},
 		{"a bump that is not marked", change(func(o *restore.Options) { o.BumpRevision = 1000 }),
-			"exactly if it raises the revision", "omit --mark-compacted"},
+			"--mark-compacted contradicts --bump-revision", "omit --mark-compacted"},
 		{"a bump beyond all revisions", change(func(o *restore.Options) { raise(o, math.MaxInt64-6) }),
 			"is too large", "omit --bump-revision"},
 		{"a mark without a bump", change(func(o *restore.Options) { o.MarkCompacted = true }),
-			"exactly if it raises the revision", "omit --mark-compacted"},
+			"--mark-compacted contradicts --bump-revision", "omit --mark-compacted"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

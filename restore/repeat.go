@@ -2,10 +2,8 @@ package restore
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // A RepeatError refuses the restore of several members, because it would repeat the ids or the revisions of a cluster that has
@@ -22,17 +20,10 @@ type RepeatError struct {
 
 func (e *RepeatError) Error() string {
 	if e.SameIDs {
-		return fmt.Sprintf("a cluster with the same ids has served from %s, so its members could join and undo the restore", e.Old.Path)
+		return fmt.Sprintf("a cluster with the same ids has served at %s, so its members could join and undo the restore", e.Old.Place)
 	}
-	return fmt.Sprintf("the restored cluster would start at revision %d, but clients have seen revision %d in %s",
-		e.Revision, e.Old.Revision, e.Old.Path)
-}
-
-func (e *RepeatError) hint() string {
-	if e.Bump == 0 {
-		return "use a new --restore-id, the same on every host"
-	}
-	return fmt.Sprintf("use --bump-revision %d on every host", e.Bump)
+	return fmt.Sprintf("the restored cluster would start at revision %d, but clients have seen revision %d at %s",
+		e.Revision, e.Old.Revision, e.Old.Place)
 }
 
 // checkNotRepeated returns a [*RepeatError] if the planned cluster repeats served data. revision is that of the snapshot.
@@ -43,15 +34,15 @@ func (p *plan) checkNotRepeated(revision int64, served []OldData) error {
 
 	refusal := &RepeatError{Revision: revision + int64(p.BumpRevision)}
 	if !p.KeepRevision {
-		refusal.Bump = KubernetesBumpAbove(revision, max(p.HighestRevision, highestRevision(served)))
+		refusal.Bump = KubernetesBumpAbove(revision, max(p.HighestRevision, highestRevision(served), refusal.Revision))
 	}
 
 	for _, old := range served {
 		refusal.Old = old
-		refusal.SameIDs = slices.ContainsFunc(old.Members, func(m dbfile.Member) bool { return m.ID == uint64(p.member.ID) })
+		refusal.SameIDs = old.hasMember(uint64(p.member.ID))
 		repeatsRevision := !p.KeepRevision && old.Revision >= refusal.Revision
 		if refusal.SameIDs || repeatsRevision {
-			return fail.WithHint(fail.As(fail.ErrUnsafe, refusal), "%s", refusal.hint())
+			return fail.As(fail.ErrUnsafe, refusal)
 		}
 	}
 	return nil

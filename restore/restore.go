@@ -7,6 +7,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -77,7 +78,7 @@ type Options struct {
 	Approve func(*dbfile.Report) error
 
 	// By default, a restore raises the revision above all that clients can have seen, and marks the history as compacted.
-	// BumpRevision and MarkCompacted, which go together, set the amount. A single member gets more if its old data needs that.
+	// BumpRevision and MarkCompacted, which go together, set the amount. A single member gets more if that is too little.
 	BumpRevision  uint64
 	MarkCompacted bool
 
@@ -90,6 +91,10 @@ type Options struct {
 	// HostDataDir is the data directory that this host's etcd has used so far, or "". The restore does not repeat the revisions
 	// and the ids of the data there and in DataDir. For several members, it returns a [*RepeatError] if it would.
 	HostDataDir string
+
+	// FindLive, if not nil, is called with the report of the db. It returns the cluster that runs, or nil if it sees none that lists
+	// the peer URL of the restored member.
+	FindLive func(*dbfile.Report) *Live
 
 	Now func() time.Time // defaults to time.Now
 
@@ -156,7 +161,7 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 		}
 	}
 
-	if err := p.chooseIdentity(ctx, report.Revision, digest); err != nil {
+	if err := p.chooseIdentity(ctx, report, digest); err != nil {
 		return nil, err
 	}
 	revision := report.Revision + int64(p.BumpRevision)
@@ -176,8 +181,8 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 
 func newPlan(o Options) (*plan, error) {
 	if (o.BumpRevision > 0) != o.MarkCompacted || o.KeepRevision && o.MarkCompacted {
-		return nil, fail.WithHint(fail.Usagef("a restore marks the history as compacted exactly if it raises the revision"),
-			"omit --mark-compacted")
+		return nil, fail.WithHint(fail.Usagef("--mark-compacted contradicts --bump-revision"),
+			"omit --mark-compacted; in Go, set MarkCompacted together with BumpRevision")
 	}
 	if o.Name == "" {
 		return nil, fail.Usagef("a member needs a --name")
@@ -199,9 +204,7 @@ func newPlan(o Options) (*plan, error) {
 			"--name and --initial-advertise-peer-urls must match an entry in --initial-cluster")
 	}
 
-	if o.DataDir == "" {
-		o.DataDir = o.Name + ".etcd"
-	}
+	o.DataDir = filepath.Clean(cmp.Or(o.DataDir, o.Name+".etcd"))
 	if o.WALDir != "" {
 		o.WALDir = filepath.Clean(o.WALDir)
 	}
@@ -216,20 +219,6 @@ func newPlan(o Options) (*plan, error) {
 	}
 
 	return &plan{Options: o, members: members}, nil
-}
-
-// chooseIdentity sets the bump and the ids of the new cluster. revision and digest are those of the db.
-func (p *plan) chooseIdentity(ctx context.Context, revision int64, digest []byte) error {
-	served := p.servedData(ctx)
-	if err := p.chooseBump(revision, served); err != nil {
-		return err
-	}
-
-	p.Token = p.chooseToken(digest)
-	if err := p.makeCluster(); err != nil {
-		return err
-	}
-	return p.checkNotRepeated(revision, served)
 }
 
 // makeCluster computes the ids of the new cluster, which depend on its token and members.

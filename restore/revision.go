@@ -72,7 +72,7 @@ func (p *plan) chooseBump(revision int64, served []OldData) error {
 		p.BumpRevision = ClockBump(revision, highest, p.Now())
 	case p.BumpRevision == 0:
 		p.BumpRevision = KubernetesBumpAbove(revision, p.HighestRevision)
-	case isAlone && highestRevision(served)-revision >= int64(min(p.BumpRevision, math.MaxInt64)):
+	case isAlone && highest-revision >= int64(min(p.BumpRevision, math.MaxInt64)):
 		p.BumpRevision = KubernetesBumpAbove(revision, highest)
 	}
 	return checkBump(revision, p.BumpRevision)

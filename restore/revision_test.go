@@ -165,6 +165,32 @@ func TestSeveralMembersRefuseToRepeatServedData(t *testing.T) {
 	}
 }
 
+func TestDamagedDataCountsAsServed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "etcd")
+	snap := newSnapshot(t)
+	mustRestore(t, snap, byDefault(dir, threeMembers))
+	serve(dir)
+	expect.NoError(t, os.Truncate(datadir.In(dir).DB, 100))
+
+	_, err := restore.Restore(t.Context(), input(snap), byDefault(dir, threeMembers))
+
+	refusal, ok := errors.AsType[*restore.RepeatError](err)
+	if !ok {
+		t.Fatalf("got %v, want a RepeatError", err)
+	}
+	expect.Equal(t, "the advised bump", refusal.Bump, 2*restore.KubernetesBump)
+}
+
+func TestOneMemberGetsAboveTheBackupsDespiteASmallBump(t *testing.T) {
+	o := byDefault(t.TempDir(), oneMember)
+	raise(&o, restore.KubernetesBump)
+	o.HighestRevision = 5 * restore.KubernetesBump
+
+	if got := mustRestore(t, newSnapshot(t), o).Revision; got <= o.HighestRevision {
+		t.Errorf("got revision %d, want more than %d", got, o.HighestRevision)
+	}
+}
+
 func TestRestoreThatWasNotStartedCanBeRepeated(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "etcd")
 	snap := newSnapshot(t)
@@ -196,7 +222,6 @@ func TestKeptRevisionsNeedNewIDs(t *testing.T) {
 
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), o)
 	expect.ErrorIs(t, err, fail.ErrUnsafe)
-	expect.Contains(t, fail.Hint(err), "--restore-id")
 
 	o.RestoreID = "again"
 	expect.Equal(t, "the revision", mustRestore(t, newSnapshot(t), o).Revision, 7)

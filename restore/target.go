@@ -19,7 +19,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/filelock"
 	"github.com/etcdha/etcdha/internal/node/datadir"
-	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 const dirMode fs.FileMode = 0o700
@@ -89,7 +88,7 @@ func (t *target) check(revision int64) error {
 	for _, e := range entries {
 		switch {
 		case e.Name() == "lost+found", e.Name() == datadir.Standby, strings.HasPrefix(e.Name(), stagePrefix):
-		case strings.HasPrefix(e.Name(), "member."): // set aside by an earlier restore
+		case datadir.IsMemberName(e.Name()) && e.Name() != "member": // set aside by an earlier restore
 		case t.suffix != "" && (e.Name() != "member" || !datadir.InUse(datadir.In(t.dataDir).DB)):
 		case e.Name() == "member":
 			return fail.As(datadir.ErrHasMember, t.existingMemberError(revision))
@@ -132,7 +131,7 @@ func (t *target) existingMemberError(revision int64) error {
 	}
 
 	has := ""
-	if existing := revisionOf(db); existing > 0 {
+	if existing := readOldData(context.Background(), filepath.Join(t.dataDir, "member")).Revision; existing > 0 {
 		has = fmt.Sprintf(", at revision %d", existing)
 		// Call the existing db newer only if it is moderately ahead of the snapshot. If it is very far ahead, an earlier
 		// restore has raised its revision artificially, so the revision says nothing about the age of the data.
@@ -144,15 +143,6 @@ func (t *target) existingMemberError(revision int64) error {
 	return fail.WithHint(fail.Unsafef("data directory %s already contains a member's data%s", t.dataDir, has),
 		"first try to start etcd with the existing data, unless that has already failed: then see docs/salvage.md. "+
 			"To restore here anyway, add --set-aside to move the data aside")
-}
-
-// revisionOf returns the revision of a db, or 0 if the db cannot be read. The member's WAL may contain later revisions.
-func revisionOf(db string) (revision int64) {
-	_ = dbfile.View(db, func(f *dbfile.File) (err error) {
-		revision, err = f.LastRevision(context.Background())
-		return err
-	})
-	return revision
 }
 
 func (t *target) makeDirs() error {

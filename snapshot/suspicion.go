@@ -73,7 +73,7 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 // assumed if the revision has grown by at least minBump since a backup. No workload writes this many revisions between two
 // backups.
 //
-// A restore of Kubernetes raises the revision by twice minBump. The threshold is lower than that, because the restore may
+// A restore raises the revision by at least twice minBump. The threshold is lower than that, because the restore may
 // have started from an older backup, which has a lower revision.
 const minBump = 500_000_000
 

@@ -99,7 +99,7 @@ func TestRestoreWorksWhereEtcdutlDoes(t *testing.T) {
 	}
 }
 
-// TestRestoreForTheUserOfAUnit restores as root on a host whose unit runs etcd as another user.
+// TestRestoreForTheUserOfAUnit restores as root on a host whose enabled unit runs etcd as another user.
 func TestRestoreForTheUserOfAUnit(t *testing.T) {
 	need.Root(t, "test")
 	need.Programs(t, "setpriv", "nsenter", "unshare")
@@ -107,7 +107,8 @@ func TestRestoreForTheUserOfAUnit(t *testing.T) {
 	shared := shareSnapshot(t)
 
 	const unit = `install -d -m 755 $0; mount -t tmpfs none /etc/systemd/system
-printf '[Service]\nUser=1001\nExecStart=/usr/bin/etcd --data-dir=%s\n' $0/etcd >/etc/systemd/system/etcd.service`
+printf '[Service]\nUser=1001\nExecStart=/usr/bin/etcd --data-dir=%s\n' $0/etcd >/etc/systemd/system/etcd.service
+mkdir /etc/systemd/system/default.target.wants; ln -s ../etcd.service /etc/systemd/system/default.target.wants`
 
 	for _, subdirectory := range []string{"etcd", "restored"} {
 		t.Run(subdirectory, func(t *testing.T) {

@@ -89,13 +89,19 @@ func TestLatestDoesNotDropCapturedChanges(t *testing.T) {
 	c.Start()
 	c.expectKeys(c.restoreArgs("latest"), "a")
 
+	// The lock of a daemon is not data.
+	c.PutStored("etcdha/daemon/lock", "")
+	c.expectKeys(c.restoreArgs("latest"), "a")
+	_, err := c.Client.Delete(t.Context(), "etcdha/daemon/lock")
+	expect.NoError(t, err)
+
 	c.PutStored("b", "")
 	lost := c.PutStored("c", "")
 	c.PutStored("d", "")
 	c.Stop()
 	expect.Contains(t, c.expectRefusal(11, c.restoreArgs("latest"), "abcd", "a"), "etcdha restore now ")
 	c.expectRefusal(11, c.getArgs("latest"), "abcd", "a")
-	c.ExpectFailure(11, []string{"restore", "latest", "--dry-run", "--data-dir", c.dir}, "would lose 3 revisions")
+	c.ExpectFailure(11, []string{"restore", "latest", "--dry-run", "--data-dir", c.dir}, "would lose 5 revisions")
 	c.expectKeys(c.ReadArgs("snapshot", "get", "latest", c.file), "a")
 
 	expect.NoError(t, os.Remove(c.SegmentOf(lost)))

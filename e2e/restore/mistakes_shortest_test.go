@@ -26,6 +26,13 @@ func (a *attempt) guideLine() func(*siteHost) string {
 
 func (a *attempt) restoreWithoutMembers() {
 	a.stopAll()
+	e2etest.MustEtcdha(a.t, "restore", a.intended.path, "--data-dir", a.t.TempDir()) // a look at the data, on a host without a member
+
+	if a.random.IntN(2) == 0 {
+		for _, h := range a.hosts {
+			a.typeOn(h, "mv "+h.dataDir+" "+h.dataDir+".old")
+		}
+	}
 	isRefused := a.restoreInPlace(a.hosts, func(h *siteHost) string {
 		return fmt.Sprintf("etcdha restore %s --data-dir %s --set-aside", a.intended.path, h.dataDir)
 	})
@@ -60,6 +67,46 @@ func (a *attempt) restoreAtOnce() {
 	}
 
 	a.startAll()
+	a.expectRestored()
+}
+
+// restoreAgainAfterAStart starts two restored hosts, although the third one has failed. No client writes. The same lines then work
+// on all three.
+func (a *attempt) restoreAgainAfterAStart() {
+	a.stopAll()
+	lineOf := a.guideLine()
+	a.restoreInPlace(a.hosts[:2], lineOf)
+	for _, h := range a.hosts[:2] {
+		a.start(h)
+	}
+	a.untilWatcherHasAll(a.hosts[0])
+
+	a.stopAll()
+	expect.Equal(a.t, "the restore was refused", a.restoreInPlace(a.hosts, lineOf), false)
+	a.startAll()
+	a.expectRestored()
+}
+
+// restoreLateHostFromStore types the same line on the last host after the restored cluster has served, and has a backup.
+func (a *attempt) restoreLateHostFromStore() {
+	store := " --store " + a.t.TempDir()
+	save := "etcdha snapshot save --endpoints " + a.hosts[0].clientURL + store
+	id := regexp.MustCompile(`\d{8}T\d{6}Z-r\d+-\w{4}`).FindString(a.typeOn(a.hosts[0], save))
+	a.intended = savedFile{path: id + store, keys: a.read(a.hosts[0])}
+	a.write(a.hosts[0], 5)
+
+	a.stopAll()
+	lineOf := a.guideLine()
+	a.restoreInPlace(a.hosts[:2], lineOf)
+	for _, h := range a.hosts[:2] {
+		a.start(h)
+	}
+	a.write(a.hosts[0], 5)
+	a.typeOn(a.hosts[0], save)
+
+	a.intended.keys = a.read(a.hosts[0])
+	expect.Equal(a.t, "the restore was refused", a.restoreInPlace(a.hosts[2:], lineOf), false)
+	a.start(a.hosts[2])
 	a.expectRestored()
 }
 
@@ -168,12 +215,13 @@ func (a *attempt) typeOrBeRefused(h *siteHost, line string) (refusal string) {
 	return string(out)
 }
 
-// filesOf returns the names of all files and directories of a host, with the time of each file's last change.
+// filesOf returns the names of all files and directories of a host, with the time of each file's last change. It omits
+// the times while etcd runs.
 func (a *attempt) filesOf(h *siteHost) map[string]string {
 	files := make(map[string]string)
 	expect.NoError(a.t, filepath.Walk(h.dir, func(name string, info fs.FileInfo, err error) error {
 		files[name] = ""
-		if err == nil && !info.IsDir() {
+		if err == nil && !info.IsDir() && hasEnded(h.etcd) {
 			files[name] = info.ModTime().String()
 		}
 		return err

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
@@ -62,6 +63,9 @@ var mistakes = []struct {
 	{"none, but the last host is late", (*attempt).restoreLastHostLate},
 	{"the line of the guide, twice at once", (*attempt).restoreAtOnce},
 	{"the line of the guide, and an old member returns", func(a *attempt) { a.restoreWhileOneIsOff(a.guideLine()) }},
+	{"etcdutl makes a cluster of each host", (*attempt).restoreSeparateClusters},
+	{"the line of the guide, again after a start", (*attempt).restoreAgainAfterAStart},
+	{"the line of the guide, late and from a store", (*attempt).restoreLateHostFromStore},
 	{"a second restore", func(a *attempt) { a.restoreTwice(a.restoreAllAgain) }},
 	{"three restores of one member", (*attempt).restoreOneMemberRepeatedly},
 	{"several at once", func(a *attempt) {
@@ -290,6 +294,15 @@ func (a *attempt) check(fault error) {
 // prepareWhileServing restores all hosts before it stops the cluster. The printed line saves the writes that the restore undoes.
 func (a *attempt) prepareWhileServing() {
 	acknowledged := a.read(a.hosts[0])
+
+	// The members that run would take a cluster with their own ids for theirs.
+	first := a.hosts[0]
+	sameIDs := keepRevisions + " --initial-cluster-token " + oldToken
+	expect.Contains(a.t, a.typeOrBeRefused(first, a.restoreLine(first, a.intended, restoredDir(first), sameIDs)), "the same ids has served")
+	if a.flags == sameIDs {
+		a.flags += " --restore-id new"
+	}
+
 	printed := a.restoreFirst()
 	for _, h := range a.hosts[1:] {
 		a.restoreOther(h, printed)
@@ -308,6 +321,23 @@ func (a *attempt) prepareWhileServing() {
 	a.stopAll()
 	a.switchOver(a.hosts...)
 	a.judge()
+}
+
+// restoreSeparateClusters restores each host with etcdutl's defaults. All three get the same ids, and each is healthy.
+func (a *attempt) restoreSeparateClusters() {
+	a.stopAll()
+	for _, h := range a.hosts {
+		a.typeOn(h, e2etest.Tool("etcd37/etcdutl")+" snapshot restore "+a.intended.path+" --data-dir "+restoredDir(h)+
+			" --bump-revision 1000000000 --mark-compacted")
+	}
+	a.switchOver(a.hosts...)
+	a.untilAllServe()
+
+	for _, h := range a.hosts {
+		stdout, stderr, code := e2etest.Etcdha(a.t, "restore", "check", a.intended.path, "--endpoints="+h.clientURL)
+		e2etest.ExpectExit(a.t, code, 10, stdout+stderr)
+		expect.Contains(a.t, stdout, "FAIL  others")
+	}
 }
 
 // restoreLastHostLate restores the last host while the others already serve the restored data.

@@ -117,8 +117,8 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer, "--initial-advertise-peer-urls="+peer,
-		"--data-dir=etcd", "--bump-revision=0")
+	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer,
+		"--initial-advertise-peer-urls="+peer, "--data-dir=etcd", "--bump-revision=0")
 	if !strings.Contains(out, "keep its settings if its --data-dir is "+filepath.Join(dir,
 		"etcd")) || strings.Contains(out, "--initial-cluster-state") {
 		t.Errorf("the restore prints:\n%s", out)

@@ -56,10 +56,12 @@ func (c Config) MembersAt(ctx context.Context, endpoint string) (*pb.MemberListR
 
 	// MemberList needs no quorum.
 	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
-	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
+	switch status.Code(err) {
+	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unimplemented:
+		return nil, Explain(endpoint, err)
+	default:
 		return list, nil
 	}
-	return nil, Explain(endpoint, err)
 }
 
 // IsTimeout reports whether a request has run out of time.

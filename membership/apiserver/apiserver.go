@@ -20,10 +20,12 @@ import (
 	"errors"
 	"strconv"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
 // Prefix is the prefix of all keys that etcdha stores in etcd.
-const Prefix = "etcdha/"
+const Prefix = etcdclient.OwnPrefix
 
 // Topology describes which etcd members an apiserver uses.
 type Topology string

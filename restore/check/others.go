@@ -44,7 +44,7 @@ func (s *Snapshot) compareOthers(ctx context.Context, cluster *Cluster, live Liv
 	theirs := ""
 	for i, url := range urls {
 		if url != "" {
-			serving = append(serving, labelOf(others[i])+" at "+url)
+			serving = append(serving, others[i].Label()+" at "+url)
 			theirs = url
 		}
 	}

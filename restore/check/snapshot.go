@@ -172,9 +172,7 @@ func idsOf(members []dbfile.Member) (ids []uint64) {
 
 func votersOf(r *dbfile.Report) (names []string) {
 	for _, m := range dbfile.Voters(r.Members) {
-		names = append(names, labelOf(m))
+		names = append(names, m.Label())
 	}
 	return names
 }
-
-func labelOf(m dbfile.Member) string { return cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)) }

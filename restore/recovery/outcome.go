@@ -124,7 +124,7 @@ func (v *View) missingTasks(s *source) (all []Task) {
 // wantedVoters returns the voters that the cluster should have: those in --target, or else those from before the recovery.
 func (v *View) wantedVoters(s *source) (voters []dbfile.Member) {
 	if len(v.Target) == 0 {
-		return filter(v.roster(s).Members, func(m dbfile.Member) bool { return !m.IsLearner })
+		return dbfile.Voters(v.roster(s).Members)
 	}
 
 	for _, m := range v.Target {

@@ -1,12 +1,14 @@
 package replay
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
@@ -151,4 +153,24 @@ func (m *Moment) warn(message string, err error) {
 	if log := m.history.catalog.Log; log != nil {
 		log.Warn(message, "error", err)
 	}
+}
+
+// HasClientWrites reports whether the moment has changes after its backup other than those of etcdha's own locks and records.
+func (m *Moment) HasClientWrites(ctx context.Context) (found bool, _ error) {
+	base := revisionOf(m.Backup)
+	err := m.history.log.Read(ctx, m.span.Position(base), func(s *changelog.Segment) error {
+		err := s.ForEach(func(r changelog.Record) error {
+			isReplayed := base < r.Revision && r.Revision <= m.Revision
+			found = found || isReplayed && !bytes.HasPrefix(r.Parsed.Key, []byte(etcdclient.OwnPrefix))
+			return nil
+		})
+		if err == nil && (found || s.Last >= m.Revision) {
+			return errReached
+		}
+		return err
+	})
+	if errors.Is(err, errReached) {
+		return found, nil
+	}
+	return found, cmp.Or(err, holeError(base+1, m.Revision))
 }

@@ -139,7 +139,7 @@ func (p LatestPolicy) addChanges(ctx context.Context, choice *Choice, found *Amb
 	if !isNow {
 		end, err = choice.Continued(ctx)
 	}
-	if err != nil || end.Revision <= choice.Revision {
+	if err != nil || !end.hasWritesAfter(ctx, choice) {
 		return
 	}
 
@@ -151,6 +151,20 @@ func (p LatestPolicy) addChanges(ctx context.Context, choice *Choice, found *Amb
 	isIntact := cmp.Or(end.Damage, end.Unread, end.Unreadable) == nil
 	found.IsNow = isNow && isIntact && !found.Exists()
 	found.Changes = end
+}
+
+// hasWritesAfter reports whether c has data that an earlier choice lacks. The daemon of an idle cluster writes only its own locks,
+// which do not count.
+func (c *Choice) hasWritesAfter(ctx context.Context, earlier *Choice) bool {
+	if c.Revision <= earlier.Revision {
+		return false
+	}
+	if c.Moment == nil || c.Backup.ID != earlier.Backup.ID || c.Damage != nil {
+		return true
+	}
+
+	found, err := c.Moment.HasClientWrites(ctx)
+	return found || err != nil
 }
 
 // newestUnder returns the newest data that the stores have under another name.

@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,9 @@ type Member struct {
 	ClientURLs []string `json:"clientURLs"`
 	IsLearner  bool     `json:"isLearner"`
 }
+
+// Label returns the name of the member, or its id if it has no name.
+func (m Member) Label() string { return cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)) }
 
 // MemberAt returns the member that has one of the peer URLs, or nil.
 func MemberAt(members []Member, peerURLs []string) *Member {

@@ -55,6 +55,22 @@ func InMember(dir string) Files {
 // IsMemberName reports whether an entry of a data directory is the member's directory, or one that was set aside.
 func IsMemberName(name string) bool { return name == "member" || strings.HasPrefix(name, "member.") }
 
+// MemberDirs returns the paths of the entries of a data directory for which [IsMemberName] holds. The newest comes first.
+func MemberDirs(dir string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // a missing directory has none
+
+	// The suffix is the time at which the data was set aside.
+	for _, e := range slices.Backward(entries) {
+		switch path := filepath.Join(dir, e.Name()); {
+		case e.Name() == "member":
+			paths = slices.Insert(paths, 0, path)
+		case IsMemberName(e.Name()):
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
 // Owner holds the ids of the member and the cluster that a data directory belongs to.
 type Owner struct{ Member, Cluster uint64 }
 

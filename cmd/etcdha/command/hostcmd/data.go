@@ -3,6 +3,7 @@ package hostcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -123,7 +124,7 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
 	o.Token = "etcdha-events-" + o.RestoreID
 	o.RestoreID = ""
-	o.KeepRevision = true // the hosts cannot agree on a higher revision, and a recovery restarts the only clients
+	o.KeepRevision = true // the only client is kube-apiserver, which starts afterwards
 	o.SetAside = option.AsideSuffix()
 
 	if c.Would("stop %s, move its data in %s aside, and start it with an empty db", program.Name, o.DataDir) {
@@ -133,7 +134,11 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	if err := control.Stop(ctx, program); err != nil {
 		return err
 	}
-	if _, err := restore.Restore(ctx, restore.Input{Build: writeEmptyDB}, *o); err != nil {
+	_, err = restore.Restore(ctx, restore.Input{Build: writeEmptyDB}, *o)
+	if _, isRepeated := errors.AsType[*restore.RepeatError](err); isRepeated {
+		return errors.Join(fail.WithHint(err, "use a new --restore-id, the same on every host"), control.Start(ctx, program))
+	}
+	if err != nil {
 		return err
 	}
 	if err := control.Start(ctx, program); err != nil {

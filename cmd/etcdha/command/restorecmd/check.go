@@ -13,7 +13,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/check"
 	"github.com/etcdha/etcdha/restore/source"
@@ -84,7 +83,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
-	warnOfOwnEtcd(c, etcdflags.OfHost("/"), original.Storage)
+	warnOfOwnEtcd(c, usedEtcd(), original.Storage)
 
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
@@ -128,7 +127,7 @@ func (o *restoreCheckOptions) report(c *cmdline.Call, src *source.Source, restor
 
 // withOwnDirectory adds to the hint of a failed check which data directory this host's member uses. err may be nil.
 func withOwnDirectory(err error, seen *membership.Observation) error {
-	own := etcdflags.OfHost("/")
+	own := usedEtcd()
 	isMember := seen.MemberAt(peerURLsOf(own)) != nil
 	if fail.Hint(err) == "" || !isMember || own.DataDir() == "" {
 		return err

@@ -52,14 +52,12 @@ func (o *restoreOptions) checkUnnamed(ctx context.Context, c *cmdline.Call, snap
 		return nil
 	}
 
-	old := restore.ReadOldData(ctx, dataDirOf(o.member))
+	dir := dataDirOf(o.member)
+	old := slices.Concat(restore.ReadOldData(ctx, dir), restore.ReadRenamedData(ctx, dir))
 	lists := [][]dbfile.Member{snapshot}
-	if o.isForOwnEtcd() {
-		own := restore.ReadOldData(ctx, o.own.DataDir())
+	if own := restore.ReadOldData(ctx, o.own.DataDir()); o.isForOwnEtcd() && len(own) > 0 {
 		old = append(old, own...)
-		if len(own) > 0 { // the cluster may have grown since the snapshot
-			lists = append(lists, own[0].Members)
-		}
+		lists = append(lists, own[0].Members) // the cluster may have grown since the snapshot
 	}
 
 	for _, members := range lists {
@@ -67,76 +65,89 @@ func (o *restoreOptions) checkUnnamed(ctx context.Context, c *cmdline.Call, snap
 		if len(voters) < 2 {
 			continue
 		}
-		if local := o.localVoter(ctx, voters, old); local != nil {
-			return o.unnamedError(c, voters, local)
+		if local := o.localVoters(ctx, voters, old); len(local) > 0 {
+			return o.unnamedError(c, targetsOf(voters), targetsOf(local))
 		}
 	}
 	return nil
 }
 
-// localVoter returns the voter that this host runs, or nil. People move the manifest of etcd away before a restore, so the old data
-// and the address count too.
-func (o *restoreOptions) localVoter(ctx context.Context, voters []dbfile.Member, old []restore.OldData) *dbfile.Member {
-	urls := peerURLsOf(o.own)
+// localVoters returns the voter that this host runs, or several if it may be any of them. People move the manifest of etcd away
+// before a restore, so the old data and the address count too.
+func (o *restoreOptions) localVoters(ctx context.Context, voters []dbfile.Member, old []restore.OldData) []dbfile.Member {
+	ownURLs := peerURLsOf(o.own)
+	var possibleURLs []string
 	for _, data := range old {
-		if i := slices.IndexFunc(data.Members, func(m dbfile.Member) bool { return m.ID == data.MemberID }); i >= 0 {
-			urls = append(urls, data.Members[i].PeerURLs...)
+		for _, m := range data.Members {
+			switch data.MemberID {
+			case m.ID:
+				ownURLs = append(ownURLs, m.PeerURLs...)
+			case 0: // only the WAL says whose data this is
+				possibleURLs = append(possibleURLs, m.PeerURLs...)
+			}
 		}
-	}
-	if m := dbfile.MemberAt(voters, urls); m != nil {
-		return m
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, option.LiveTimeout) // DNS may be down
 	defer cancel()
 
-	isHere := func(url string) bool { return !etcdclient.OnLoopback(url) && host.LeadsHere(ctx, url) }
-	if i := slices.IndexFunc(voters, func(m dbfile.Member) bool { return slices.ContainsFunc(m.PeerURLs, isHere) }); i >= 0 {
-		return &voters[i]
+	for _, isLocal := range []func(url string) bool{
+		func(url string) bool { return slices.Contains(ownURLs, url) },
+		func(url string) bool { return !etcdclient.OnLoopback(url) && host.LeadsHere(ctx, url) },
+		func(url string) bool { return slices.Contains(possibleURLs, url) },
+	} {
+		local := slices.DeleteFunc(slices.Clone(voters), func(m dbfile.Member) bool { return !slices.ContainsFunc(m.PeerURLs, isLocal) })
+		if len(local) > 0 {
+			return local
+		}
 	}
 	return nil
 }
 
-func (o *restoreOptions) unnamedError(c *cmdline.Call, voters []dbfile.Member, local *dbfile.Member) error {
-	var all []membership.TargetMember
-	for _, m := range voters {
-		all = append(all, targetOf(m))
-	}
-	slices.SortFunc(all, func(a, b membership.TargetMember) int { return cmp.Compare(a.Name, b.Name) })
-
-	self := targetOf(*local)
+// unnamedError prints the lines for each choice. local lists those of all voters that this host may run.
+func (o *restoreOptions) unnamedError(c *cmdline.Call, all, local []membership.TargetMember) error {
+	dir := dataDirOf(o.member)
 	line := option.RetypeWithout(c, memberFlags...)
 	if !c.IsSet("data-dir") { // the default depends on the name
-		line += " --data-dir " + text.Quote(dataDirOf(o.member))
+		line += " --data-dir " + text.Quote(dir)
+	}
+
+	var names, withAll, alone []string
+	for _, m := range local {
+		names = append(names, m.Name)
+		withAll = append(withAll, "  "+line+flagsOfMember(m, all...))
+		alone = append(alone, "  "+line+flagsOfMember(m, m))
 	}
 
 	var choices []string
 	if len(c.Args) == 0 || !option.IsDir(c.Args[0]) { // see checkDirs
-		choices = append(choices, fmt.Sprintf("to restore all %d members, begin here; this line prints those for the other hosts:", len(all)),
-			"  "+line+flagsOfMember(self, all))
+		choices = append(choices, fmt.Sprintf("to restore all %d members, begin here; the line prints those for the other hosts:", len(all)))
+		choices = append(choices, withAll...)
 	}
-	choices = append(choices, "to restore only this host, and let the others join it afterwards:", "  "+line+flagsOfMember(self, nil))
+	choices = append(choices, "to restore only this host, and let the others join it afterwards:")
+	choices = append(choices, alone...)
 
-	if !isSameDir(dataDirOf(o.member), o.own.DataDir()) {
+	if isMembersDir := o.setAside || isSameDir(dir, o.own.DataDir()); !isMembersDir {
 		scratch := membership.TargetMember{Name: host.DefaultName, PeerURLs: []string{scratchPeerURL}}
-		choices = append(choices, "to look at the data, in an etcd beside the cluster:", "  "+line+flagsOfMember(scratch, nil))
+		choices = append(choices, "to look at the data, in an etcd beside the cluster:", "  "+line+flagsOfMember(scratch, scratch))
 	}
 
 	err := fail.Unsafef("this host runs %s, one of %d voters, but no members are named: each host would get a cluster of its own",
-		self.Name, len(all))
+		text.Or(names), len(all))
 	return fail.WithHint(err, "%s", strings.Join(choices, "\n"))
 }
 
-// targetOf returns a member as a restore names it. etcd 3.5.1 to 3.5.19 omit the name of a member that has joined.
-func targetOf(m dbfile.Member) membership.TargetMember {
-	return membership.TargetMember{Name: cmp.Or(m.Name, fmt.Sprintf("%x", m.ID)), PeerURLs: m.PeerURLs}
+// targetsOf returns members as a restore names them, sorted by name.
+func targetsOf(members []dbfile.Member) (all []membership.TargetMember) {
+	for _, m := range members {
+		all = append(all, membership.TargetMember{Name: m.Label(), PeerURLs: m.PeerURLs})
+	}
+	slices.SortFunc(all, func(a, b membership.TargetMember) int { return cmp.Compare(a.Name, b.Name) })
+	return all
 }
 
-// flagsOfMember returns the [memberFlags] for one of all members. If all is nil, the member is alone.
-func flagsOfMember(m membership.TargetMember, all []membership.TargetMember) string {
-	if all == nil {
-		all = []membership.TargetMember{m}
-	}
+// flagsOfMember returns the [memberFlags] for one of all members.
+func flagsOfMember(m membership.TargetMember, all ...membership.TargetMember) string {
 	return memberLine(m.Name, m.PeerURLs, initialCluster(all))
 }
 

@@ -22,14 +22,21 @@ import (
 
 // This file fits a restore to the etcd that a unit or a static pod runs on this host.
 
-// findOwnEtcd returns how this host runs etcd. An unused unit counts only if the restore is for its directory or its member.
+// usedEtcd returns how this host runs etcd. It ignores an unused unit.
+func usedEtcd() *etcdflags.Setup {
+	if own := etcdflags.OfHost("/"); !own.IsUnused() {
+		return own
+	}
+	return etcdflags.Empty("/")
+}
+
+// findOwnEtcd is like [usedEtcd], but an unused unit counts if the restore is for its directory or its member.
 func (o *restoreOptions) findOwnEtcd() *etcdflags.Setup {
 	own := etcdflags.OfHost("/")
-	isMeant := isSameDir(dataDirOf(o.member), own.DataDir()) || hasCommon(o.member.PeerURLs, peerURLsOf(own))
-	if own.IsUnused() && !isMeant {
-		return etcdflags.Empty("/")
+	if isSameDir(dataDirOf(o.member), own.DataDir()) || hasCommon(o.member.PeerURLs, peerURLsOf(own)) {
+		return own
 	}
-	return own
+	return usedEtcd()
 }
 
 // hostDataDir returns where this host's etcd has kept its data. Without its settings, that is the usual directory.

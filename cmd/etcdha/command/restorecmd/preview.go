@@ -94,7 +94,7 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 	o.result.setContent(src, back.Report)
 	o.result.Preview = newPreviewResult(p)
 	printPreview(c.Stdout, src, back.Report, p, name, o.without.found)
-	warnOfOwnEtcd(c, o.own, back.Report.StorageVersion)
+	warnOfOwnEtcd(c, usedEtcd(), back.Report.StorageVersion)
 	return nil
 }
 

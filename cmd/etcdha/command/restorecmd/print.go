@@ -72,7 +72,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 
 	if o.KeepRevision {
 		fmt.Fprint(w, "\nThe revision was not raised, so restart all clients: their watches would miss writes.\n"+
-			"If the cluster has newer backups, its next backup will be suspicious until you run: etcdha snapshot accept ID\n")
+			"If the cluster has newer backups, its next backup will be suspicious. To clear that mark, run etcdha snapshot accept ID\n")
 	}
 }
 
@@ -107,7 +107,7 @@ func printInherited(w io.Writer, r *dbfile.Report) {
 // printStart prints the restore commands for the other hosts, and then how to start the members.
 func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	w := c.Stdout
-	if !o.printServing(w, c, r, s) {
+	if !o.printServing(w, c, s) {
 		return nil
 	}
 	if err := o.printOthers(w, c, src, r, s); err != nil {
@@ -119,7 +119,8 @@ func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *s
 			advice.ByHand.Line(advice.Change{Verb: "apply --target", Names: []string{o.target}}))
 	}
 
-	if slices.Equal(o.member.PeerURLs, []string{host.DefaultPeerURL}) && !o.isForOwnEtcd() {
+	wasLocalBefore := o.isForOwnEtcd() && cmp.Or(o.own.Value("initial-advertise-peer-urls"), host.DefaultPeerURL) == host.DefaultPeerURL
+	if slices.Equal(o.member.PeerURLs, []string{host.DefaultPeerURL}) && !wasLocalBefore {
 		fmt.Fprintf(w, "\nNo other host can join this member, because its peer URL is %s.\n"+
 			"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.\n", host.DefaultPeerURL)
 	}
@@ -194,7 +195,7 @@ func printFlags(w io.Writer, o restore.Options) error {
 // printRendered writes the member's flags, manifest or unit to --out or stdout. All other output goes to stderr.
 func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result, s servingCluster) error {
 	printRestored(c.Stderr, src, o, r)
-	if o.printServing(c.Stderr, c, r, s) {
+	if o.printServing(c.Stderr, c, s) {
 		if err := o.printOthers(c.Stderr, c, src, r, s); err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
@@ -43,7 +44,8 @@ type restoreOptions struct {
 	source           option.Source
 	format           option.Format
 
-	own    *etcdflags.Setup // how this host runs etcd
+	own    *etcdflags.Setup        // how this host runs etcd
+	seen   *membership.Observation // the cluster that serves during the restore, or nil
 	result restoreResult
 
 	// fallBack is called when the store has failed. It returns the local db of "restore follow", to be restored instead, or a
@@ -138,7 +140,6 @@ func EtcdctlRestoreCommand() *cli.Command {
 
 func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
 	if o.preview.wanted {
-		o.own = o.findOwnEtcd()
 		return o.withSource(ctx, c, func(src *source.Source) error { return previewRestore(ctx, c, o, src) })
 	}
 	if o.preview.against != "" {
@@ -164,8 +165,9 @@ func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, sr
 		}
 		return o.checkUnnamed(ctx, c, db.Members)
 	}
+	o.member.FindLive = func(db *dbfile.Report) *restore.Live { return o.findLive(ctx, c, db) }
 
-	if o.member.BumpRevision == 0 && !o.member.KeepRevision {
+	if !o.member.KeepRevision {
 		o.member.HighestRevision, err = src.HighestRevision(ctx)
 		if err != nil {
 			return err
@@ -202,7 +204,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	o.result.Member = newRestoredMember(o.member, result)
 	o.result.OldData = oldDataOf(o.member)
 
-	serving := o.findServing(ctx, c, result)
+	serving := o.findServing(result)
 	if o.render != "" {
 		return o.printRendered(c, src, result, serving)
 	}

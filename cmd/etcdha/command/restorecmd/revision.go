@@ -37,6 +37,6 @@ func withRepeatLine(c *cmdline.Call, err error) error {
 	if repeat.Bump == 0 {
 		line = option.RetypeWithout(c, "restore-id") + " --restore-id " + option.AsideSuffix()
 	}
-	return fail.ReplaceHint(err, "run this line instead, and then the lines that it prints on all other hosts:\n  %s\n"+
+	return fail.WithHint(err, "run this line instead, and then the lines that it prints on all other hosts:\n  %s\n"+
 		"on a host that you have restored already, add --set-aside", line)
 }

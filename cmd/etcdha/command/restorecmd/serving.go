@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // A situation is how a restored member relates to the cluster that serves while the restore runs.
@@ -41,10 +42,29 @@ type servingCluster struct {
 	member *membership.Member
 }
 
-// findServing looks briefly for a cluster that has a quorum, and a member with the peer URL of the restored member or of this
+// findLive looks briefly for a cluster that runs, and sets o.seen. It implements [restore.Options.FindLive].
+func (o *restoreOptions) findLive(ctx context.Context, c *cmdline.Call, db *dbfile.Report) *restore.Live {
+	o.seen = o.source.ObserveBriefly(ctx, c, slices.Concat(o.oldClientURLs(db), host.OtherClientURLs(o.own.Flags)))
+	if o.seen == nil {
+		return nil
+	}
+
+	m := o.seen.MemberAt(o.member.PeerURLs)
+	if m == nil {
+		return nil
+	}
+
+	live := &restore.Live{ClusterID: o.seen.ClusterID, Revision: o.seen.Revision()}
+	if m.Status != nil {
+		live.Member = &restore.OldData{Place: m.Endpoint, Revision: m.Status.Revision, MemberID: uint64(m.ID)}
+	}
+	return live
+}
+
+// findServing returns the observed cluster if it has a quorum, and a member with the peer URL of the restored member or of this
 // host's etcd.
-func (o *restoreOptions) findServing(ctx context.Context, c *cmdline.Call, r *restore.Result) servingCluster {
-	seen := o.source.ObserveBriefly(ctx, c, slices.Concat(o.oldClientURLs(r), host.OtherClientURLs(o.own.Flags)))
+func (o *restoreOptions) findServing(r *restore.Result) servingCluster {
+	seen := o.seen
 	if seen == nil || !seen.HasQuorum && !seen.IsBusy() {
 		return servingCluster{}
 	}
@@ -89,11 +109,11 @@ func servingEndpoints(seen *membership.Observation, except *membership.Member) (
 
 // oldClientURLs returns the client URLs that the snapshot has for the hosts of the new members. It omits other hosts, because
 // they would get the user's login.
-func (o *restoreOptions) oldClientURLs(r *restore.Result) (urls []string) {
+func (o *restoreOptions) oldClientURLs(db *dbfile.Report) (urls []string) {
 	members, _ := types.NewURLsMap(o.member.InitialCluster) // the restore has accepted it
 	hosts := etcdclient.Hosts(members.URLs()...)
 
-	for _, m := range r.Report.Members {
+	for _, m := range db.Members {
 		if !hasCommon(m.PeerURLs, members.URLs()) {
 			continue
 		}

@@ -13,11 +13,10 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/restore"
 )
 
 // printServing says what the serving cluster means for the restore. It reports whether the user should go on with the restore.
-func (o *restoreOptions) printServing(w io.Writer, c *cmdline.Call, r *restore.Result, s servingCluster) (goesOn bool) {
+func (o *restoreOptions) printServing(w io.Writer, c *cmdline.Call, s servingCluster) (goesOn bool) {
 	if s.situation == notServing {
 		return true
 	}
@@ -43,10 +42,6 @@ func (o *restoreOptions) printServing(w io.Writer, c *cmdline.Call, r *restore.R
 	default:
 	}
 
-	if s.seen.ClusterID == r.ClusterID && o.hasOtherMembers() {
-		fmt.Fprintln(w, console.Paint(w, console.Yellow, "The restored cluster has the same id. "+
-			"Stop all old members before you start a restored one,\nor they would apply their writes to it, and so undo the restore."))
-	}
 	fmt.Fprint(w, "If the restored data replaces it, every write since the snapshot is lost. Save it before you stop its members:\n")
 	console.PrintIndented(w, "  ", option.AddTypedFlags(c, "etcdha snapshot save FILE"+endpointsFlag(s.seen, nil)))
 	if s.seen.State().Count().Tolerates() > 0 {

@@ -23,7 +23,7 @@ func (o *restoreOptions) checkSetAside(c *cmdline.Call) error {
 	isOwn := isSameDir(dir, o.own.DataDir())
 	ownWAL, _ := o.own.WALDir()
 
-	for _, inner := range parentsOf(dir, "*/member/snap", "*/*/member/snap") {
+	for _, inner := range dirsWith(dir, "*/member/snap", "*/*/member/snap") {
 		inner = filepath.Dir(inner)
 		isSource := slices.ContainsFunc(c.Args, func(arg string) bool { return option.SameFile(arg, inner) })
 		if !isOwn && !isSource {
@@ -31,18 +31,20 @@ func (o *restoreOptions) checkSetAside(c *cmdline.Call) error {
 		}
 	}
 
-	for _, wal := range parentsOf(dir, "*/*.wal", "*/*/*.wal") {
-		isUnused := isOwn && !option.SameFile(wal, ownWAL)
-		if !isUnused && !option.SameFile(wal, o.member.WALDir) {
+	for _, wal := range dirsWith(dir, "*/*.wal", "*/*/*.wal") {
+		isOfRenamedMember := option.IsDir(filepath.Join(wal, "..", "snap"))
+		isUnused := isOfRenamedMember || isOwn && !option.SameFile(wal, ownWAL)
+		isAside := o.member.WALDir != "" && strings.HasPrefix(wal, filepath.Clean(o.member.WALDir)+".")
+		if !isUnused && !isAside && !option.SameFile(wal, o.member.WALDir) {
 			return leftBehindError(c, dir, wal, "a WAL", "wal-dir")
 		}
 	}
 	return nil
 }
 
-// parentsOf returns the directories of the files below dir that match a pattern. It skips the member's directory, and all that
+// dirsWith returns the directories of the files below dir that match a pattern. It skips the member's directory, and all that
 // a restore has set aside or is building.
-func parentsOf(dir string, patterns ...string) (parents []string) {
+func dirsWith(dir string, patterns ...string) (parents []string) {
 	isSkipped := func(name string) bool { return option.IsAside(name) || strings.HasPrefix(name, ".") }
 
 	for _, pattern := range patterns {

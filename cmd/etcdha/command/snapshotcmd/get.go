@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -25,9 +26,11 @@ import (
 type getOptions struct {
 	kubernetes bool
 	bump       uint64
-	highest    int64 // revision in the cluster's backups; set only if --kubernetes chooses the bump
 	moment     option.Moment
 	source     option.Source
+
+	choosesBump bool  // --kubernetes is given without --bump-revision
+	highest     int64 // the highest revision in the cluster's backups; set only with choosesBump
 }
 
 func getCommand() *cli.Command {
@@ -127,7 +130,8 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 	if err != nil {
 		return err
 	}
-	if o.kubernetes && o.bump == 0 {
+	o.choosesBump = o.kubernetes && !c.IsSet("bump-revision")
+	if o.choosesBump {
 		o.highest, err = src.HighestRevision(ctx)
 		if err != nil {
 			return err
@@ -137,10 +141,10 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 	return o.source.TryCopies(c, src, func(src *source.Source) error { return o.write(ctx, c, src, file) })
 }
 
-// bumpFor sets and returns the amount by which the revision of a db is raised. All hosts get the same file, so the clock may decide.
-func (o *getOptions) bumpFor(revision int64) uint64 {
-	if o.kubernetes && o.bump == 0 {
-		o.bump = restore.ClockBump(revision, o.highest, cmdline.Now())
+// bumpFor returns the amount by which the revision of a db is raised. All hosts get the same file, so the clock may decide.
+func (o *getOptions) bumpFor(revision int64, now time.Time) uint64 {
+	if o.choosesBump {
+		return restore.ClockBump(revision, o.highest, now)
 	}
 	return o.bump
 }
@@ -181,7 +185,8 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	}
 	defer f.Abort()
 
-	report, err := restore.BumpSnapshot(ctx, in, src.Moment, o.bumpFor, dir, f)
+	now := cmdline.Now()
+	report, err := restore.BumpSnapshot(ctx, in, src.Moment, func(revision int64) uint64 { return o.bumpFor(revision, now) }, dir, f)
 	if err == nil {
 		err = f.Commit()
 	}
@@ -190,9 +195,9 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	}
 
 	console.Printf(c.Stdout, "%s written to %s, with the data as of revision %d\n", src.Name, file, report.CurrentRevision())
-	if o.bump > 0 {
+	if bump := o.bumpFor(report.CurrentRevision(), now); bump > 0 {
 		console.Printf(c.Stdout, "bumped to revision %d; all earlier revisions are marked as compacted\n",
-			report.CurrentRevision()+int64(o.bump))
+			report.CurrentRevision()+int64(bump))
 	}
 	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
 	return nil

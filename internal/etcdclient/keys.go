@@ -1,0 +1,4 @@
+package etcdclient
+
+// OwnPrefix begins every key that etcdha itself writes to a cluster, such as its locks.
+const OwnPrefix = "etcdha/"
