@@ -105,7 +105,7 @@ func expectHistory(t *testing.T, store []string, first int64) {
 func restoredHash(t *testing.T, moment string, source []string) (hash hashKV) {
 	t.Helper()
 	data := filepath.Join(t.TempDir(), "data")
-	e2etest.MustEtcdha(t, e2etest.With([]string{"restore", moment, "--data-dir=" + data}, source...)...)
+	e2etest.MustEtcdha(t, e2etest.With([]string{"restore", moment, "--data-dir=" + data, "--bump-revision=0"}, source...)...)
 	e2etest.Unmarshal(t, e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "hashkv", "-w=json", filepath.Join(data, "member/snap/db")), &hash)
 	return hash
 }

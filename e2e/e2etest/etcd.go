@@ -176,8 +176,13 @@ func UntilItServes(t *testing.T, client *clientv3.Client) {
 }
 
 // RestoreAndServe restores a single member into a data directory, starts its etcd, and returns a client and what the restore printed.
+// Unless the arguments have a bump, it keeps the revisions, so that a test can compare the history with that of the original.
 func RestoreAndServe(t *testing.T, dataDir string, restore ...string) (client *clientv3.Client, out string) {
 	t.Helper()
+	if !strings.Contains(strings.Join(restore, " "), "--bump-revision") {
+		restore = With(restore, "--bump-revision=0")
+	}
+
 	peer, address := "http://"+FreeAddress(t), "http://"+FreeAddress(t)
 	stdout, stderr, code := Etcdha(t, With(restore, "--data-dir", dataDir, "--name=m1", "--initial-cluster=m1="+peer, "--initial-advertise-peer-urls="+peer)...)
 	if code != 0 {

@@ -216,7 +216,9 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 	m := first.Members[0]
 	first.Kill()
 	e2etest.MustRun(t, "mv", filepath.Join(m.DataDir, "member"), filepath.Join(t.TempDir(), "member.old"))
-	e2etest.MustEtcdha(t, "restore", "latest", "--store", store, "--data-dir", m.DataDir, "--name", m.Name, "--kubernetes", "--apiserver-stopped",
+	bumped := filepath.Join(t.TempDir(), "bumped.db") // a restore that raises the revision itself would change the ids
+	e2etest.MustEtcdha(t, "snapshot", "get", "latest", bumped, "--store", store, "--kubernetes")
+	e2etest.MustEtcdha(t, "restore", bumped, "--bump-revision=0", "--data-dir", m.DataDir, "--name", m.Name,
 		"--initial-cluster", first.InitialCluster(), "--initial-cluster-token", first.Token(), "--initial-advertise-peer-urls", m.PeerURL)
 	if err := first.Start(t.Context()); err != nil {
 		t.Fatal(err)

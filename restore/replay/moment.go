@@ -155,22 +155,29 @@ func (m *Moment) warn(message string, err error) {
 	}
 }
 
-// HasClientWrites reports whether the moment has changes after its backup other than those of etcdha's own locks and records.
-func (m *Moment) HasClientWrites(ctx context.Context) (found bool, _ error) {
+// HasOnlyOwnChanges reports whether each revision after the moment's backup is known to change only etcdha's own keys, such as
+// its locks. It stops reading at the first other key.
+func (m *Moment) HasOnlyOwnChanges(ctx context.Context) bool {
 	base := revisionOf(m.Backup)
+	seen := base
 	err := m.history.log.Read(ctx, m.span.Position(base), func(s *changelog.Segment) error {
 		err := s.ForEach(func(r changelog.Record) error {
-			isReplayed := base < r.Revision && r.Revision <= m.Revision
-			found = found || isReplayed && !bytes.HasPrefix(r.Parsed.Key, []byte(etcdclient.OwnPrefix))
+			if r.Revision <= base || r.Revision > m.Revision {
+				return nil
+			}
+			if !bytes.HasPrefix(r.Parsed.Key, []byte(etcdclient.OwnPrefix)) {
+				return errClientWrite
+			}
+			seen = r.Revision
 			return nil
 		})
-		if err == nil && (found || s.Last >= m.Revision) {
+		if err == nil && s.Last >= m.Revision {
 			return errReached
 		}
 		return err
 	})
-	if errors.Is(err, errReached) {
-		return found, nil
-	}
-	return found, cmp.Or(err, holeError(base+1, m.Revision))
+	return errors.Is(err, errReached) && seen == m.Revision
 }
+
+// errClientWrite ends the search of [Moment.HasOnlyOwnChanges].
+var errClientWrite = errors.New("a client has written")

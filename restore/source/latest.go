@@ -162,9 +162,7 @@ func (c *Choice) hasWritesAfter(ctx context.Context, earlier *Choice) bool {
 	if c.Moment == nil || c.Backup.ID != earlier.Backup.ID || c.Damage != nil {
 		return true
 	}
-
-	found, err := c.Moment.HasClientWrites(ctx)
-	return found || err != nil
+	return !c.Moment.HasOnlyOwnChanges(ctx)
 }
 
 // newestUnder returns the newest data that the stores have under another name.
