@@ -10,6 +10,7 @@ import (
 type Live struct {
 	ClusterID uint64
 	Revision  int64
+	IsWaiting bool     // that member has never started
 	Member    *OldData // nil unless that member answers
 }
 
@@ -35,11 +36,12 @@ func (p *plan) chooseIdentity(ctx context.Context, report *dbfile.Report, digest
 	return p.checkNotRepeated(report.Revision, served)
 }
 
-// bumpOfLive returns the bump with which the other hosts have run this same restore, or 0 if live is another cluster. A late host
-// would choose a higher bump, and so other ids, once the restored cluster has a backup.
+// bumpOfLive returns the bump with which the other hosts have run this same restore, if their cluster is waiting for this member.
+// Otherwise it returns 0. A late host would choose a higher bump, and so other ids, once the restored cluster has a backup.
 func (p *plan) bumpOfLive(live *Live, revision int64, digest []byte) uint64 {
 	isChosen := p.KeepRevision || p.BumpRevision > 0
-	if isChosen || live == nil || live.Revision < revision {
+	isLate := live != nil && live.IsWaiting && live.Revision > revision
+	if isChosen || !isLate {
 		return 0
 	}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // A restored cluster continues above every revision that it has had, however often the same snapshot is restored.
@@ -188,6 +189,28 @@ func TestOneMemberGetsAboveTheBackupsDespiteASmallBump(t *testing.T) {
 
 	if got := mustRestore(t, newSnapshot(t), o).Revision; got <= o.HighestRevision {
 		t.Errorf("got revision %d, want more than %d", got, o.HighestRevision)
+	}
+}
+
+// The store has a backup of the first restore. Only a host for which that cluster is waiting takes its bump.
+func TestLateHostTakesTheBumpOfItsCluster(t *testing.T) {
+	snap := newSnapshot(t)
+	first := mustRestore(t, snap, byDefault(t.TempDir(), threeMembers))
+
+	for name, test := range map[string]struct {
+		live restore.Live
+		want int64
+	}{
+		"it is awaited":         {restore.Live{ClusterID: first.ClusterID, IsWaiting: true}, first.Revision},
+		"it has started before": {restore.Live{ClusterID: first.ClusterID}, first.Revision + restore.KubernetesBump},
+		"another cluster waits": {restore.Live{ClusterID: 1, IsWaiting: true}, first.Revision + restore.KubernetesBump},
+	} {
+		test.live.Revision = first.Revision + 50
+		o := byDefault(t.TempDir(), threeMembers)
+		o.HighestRevision = test.live.Revision
+		o.FindLive = func(*dbfile.Report) *restore.Live { return &test.live }
+
+		expect.Equal(t, "the revision if "+name, mustRestore(t, snap, o).Revision, test.want)
 	}
 }
 

@@ -54,7 +54,7 @@ func (o *restoreOptions) findLive(ctx context.Context, c *cmdline.Call, db *dbfi
 		return nil
 	}
 
-	live := &restore.Live{ClusterID: o.seen.ClusterID, Revision: o.seen.Revision()}
+	live := &restore.Live{ClusterID: o.seen.ClusterID, Revision: o.seen.Revision(), IsWaiting: isAwaited(m)}
 	if m.Status != nil {
 		live.Member = &restore.OldData{Place: m.Endpoint, Revision: m.Status.Revision, MemberID: uint64(m.ID)}
 	}
@@ -73,7 +73,7 @@ func (o *restoreOptions) findServing(r *restore.Result) servingCluster {
 		switch {
 		case !o.namesMembers && len(seen.Listed()) > 1:
 			return servingCluster{separateCluster, seen, m}
-		case seen.ClusterID == r.ClusterID && len(m.ClientURLs) == 0: // a member publishes them at its first start
+		case seen.ClusterID == r.ClusterID && isAwaited(m):
 			return servingCluster{memberAwaited, seen, m}
 		case !takesPart(seen, m) && len(seen.Listed()) > 1:
 			return servingCluster{memberDown, seen, m}
@@ -90,6 +90,9 @@ func (o *restoreOptions) findServing(r *restore.Result) servingCluster {
 	}
 	return servingCluster{memberRuns, seen, m}
 }
+
+// isAwaited reports whether a member has never started. It publishes its client URLs at its first start.
+func isAwaited(m *membership.Member) bool { return len(m.ClientURLs) == 0 }
 
 // takesPart reports whether a member works in its cluster. While the cluster is busy, no member counts as healthy.
 func takesPart(seen *membership.Observation, m *membership.Member) bool {
