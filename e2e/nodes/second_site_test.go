@@ -76,7 +76,9 @@ func TestSecondSite(t *testing.T) {
 
 	spare.awaits(s.backup, restored)
 	s.shelf.destroy()
-	if got := numberIn(t, restoredRevision, spare.must(withStore(t, s.filled(spare.node, failOverLines(t)[1])))); got != restored {
+	refusal := spare.prints(withStore(t, s.filled(spare.node, failOverLines(t)[1])), 11, "the store cannot be read")
+	alone := find(t, `(etcdha restore now .* --rev \d+)`, refusal)
+	if got := numberIn(t, restoredRevision, spare.must(withStore(t, alone))); got != restored {
 		t.Errorf("without the store, revision %d was restored, expected %d", got, restored)
 	}
 }
