@@ -1,10 +1,14 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
 	"testing"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -45,6 +49,9 @@ func TestProgramOfAnotherModule_long(t *testing.T) {
 	})
 	restored := e2etest.Connect(t, address)
 	e2etest.UntilItServes(t, restored)
+	if _, err := restored.Get(t.Context(), "greeting", clientv3.WithRev(put.Header.Revision)); !errors.Is(err, rpctypes.ErrCompacted) {
+		t.Errorf("a read at the snapshot's revision: got %v, want %v", err, rpctypes.ErrCompacted)
+	}
 	if got := e2etest.AllKeys(t, restored); !maps.Equal(got, map[string]string{"greeting": "from another module"}) {
 		t.Errorf("the restored member has %q", got)
 	}

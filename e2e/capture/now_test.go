@@ -16,7 +16,8 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
-// After a restore to an earlier moment, both histories are listed and can be restored, and now says which one it is.
+// After a restore to an earlier moment that keeps the revisions, both histories are listed and can be restored, and now says which
+// one it is.
 func TestAFork_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
@@ -30,7 +31,7 @@ func TestAFork_long(t *testing.T) {
 	m := c.Members[0]
 	c.KillMember(m)
 	e2etest.MustEtcdha(t, c.ReadArgs("restore", "--rev", fmt.Sprint(good), "--set-aside", "--data-dir", m.DataDir, "--name", m.Name,
-		"--initial-cluster", c.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL)...)
+		"--bump-revision=0", "--initial-cluster", c.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL)...)
 	(&changer{Capture: c}).restart(m)
 	c.Start()
 

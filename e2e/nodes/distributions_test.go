@@ -155,7 +155,7 @@ func (d distribution) recoversByRunbook(hosts []*node) {
 	b := readRunbook(hosts, nil, hosts[0].must("etcdha restore runbook"))
 	isBack := func() {
 		for _, n := range hosts {
-			n.eventually(ctl + `get /registry/configmaps/shop/last -w json | grep '"revision":[12][0-9]\{9\},.*"count":1'`)
+			n.eventually(ctl + `get /registry/configmaps/shop/last -w json | grep '"revision":[0-9]\{13,\},.*"count":1'`)
 		}
 		hosts[0].prints(ctl+"get /registry --rev 3", 1, "has been compacted")
 	}

@@ -139,6 +139,6 @@ func restoreTo(ctx context.Context, out io.Writer, catalog *snapshot.Catalog, ba
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "restored revision %d\n", result.Revision)
+	fmt.Fprintf(out, "restored revision %d\n", result.Report.Revision) // the new cluster starts far above it, at result.Revision
 	return nil
 }

@@ -225,7 +225,7 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 	t.Helper()
 	dir, peer, address := t.TempDir(), "http://"+e2etest.FreeAddress(t), "http://"+e2etest.FreeAddress(t)
 	out := e2etest.MustEtcdha(t, e2etest.With([]string{
-		"restore", "--rev", fmt.Sprint(rev), "--without=webhooks", "--data-dir", filepath.Join(dir, "data"),
+		"restore", "--rev", fmt.Sprint(rev), "--without=webhooks", "--bump-revision=0", "--data-dir", filepath.Join(dir, "data"),
 		"--name=m1", "--initial-cluster=m1=" + peer, "--initial-advertise-peer-urls=" + peer,
 	}, from...)...)
 
