@@ -92,8 +92,8 @@ type Options struct {
 	// and the ids of the data there and in DataDir. For several members, it returns a [*RepeatError] if it would.
 	HostDataDir string
 
-	// FindLive, if not nil, is called with the report of the db. It returns the cluster that runs, or nil if it sees none that lists
-	// the peer URL of the restored member.
+	// FindLive, if not nil, is called with the report of the db. It returns the running cluster that lists the peer URL of the
+	// restored member, or nil.
 	FindLive func(*dbfile.Report) *Live
 
 	Now func() time.Time // defaults to time.Now

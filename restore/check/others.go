@@ -15,7 +15,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// compareID checks that the cluster is the one that a restore has built. Only the id tells two restores of a snapshot apart.
+// compareID checks that the cluster has the id that the restore printed. Two restores of a snapshot can differ only in their ids.
 func compareID(cluster *Cluster, want uint64) snapshot.Check {
 	check := snapshot.Check{Name: "cluster", Verdict: snapshot.Match, Detail: fmt.Sprintf("%x, as restored", want)}
 	if got := cluster.Members.ClusterID; got != want {
@@ -26,7 +26,7 @@ func compareID(cluster *Cluster, want uint64) snapshot.Check {
 	return check
 }
 
-// compareOthers checks that no member of the snapshot serves outside the cluster. It returns nil if there is no member to ask.
+// compareOthers checks that no member of the snapshot serves outside the cluster. It returns nil if it asks no member.
 func (s *Snapshot) compareOthers(ctx context.Context, cluster *Cluster, live Live) *snapshot.Check {
 	others := s.otherMembers(cluster.Members)
 	if len(others) == 0 {

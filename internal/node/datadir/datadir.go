@@ -52,7 +52,7 @@ func InMember(dir string) Files {
 	return Files{DB: filepath.Join(dir, "snap", "db"), WAL: filepath.Join(dir, "wal")}
 }
 
-// IsMemberName reports whether an entry of a data directory is the member's directory, or one that was set aside.
+// IsMemberName reports whether an entry of a data directory is named "member" or "member.SUFFIX".
 func IsMemberName(name string) bool { return name == "member" || strings.HasPrefix(name, "member.") }
 
 // MemberDirs returns the paths of the entries of a data directory for which [IsMemberName] holds. The newest comes first.
