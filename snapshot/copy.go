@@ -56,7 +56,7 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	case o.needsEncryption(b):
 		out, err = c.copyEncrypted(ctx, b, target, manifest, o)
 	default:
-		out, err = c.copyUnchanged(ctx, b, target, manifest)
+		out, err = c.copyUnchanged(ctx, b, target, manifest, o)
 	}
 
 	if err == nil && o.Recipients != nil {
@@ -97,7 +97,13 @@ func (c *Catalog) existsIn(ctx context.Context, b *Backup, to *Catalog, o CopyOp
 }
 
 // copyUnchanged copies all objects of a backup, the manifest last.
-func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, manifest []byte) (out Copied, err error) {
+func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, manifest []byte, o CopyOptions) (out Copied, err error) {
+	if b.Encryption == nil {
+		if err := to.CheckPlain(ctx, seal.Options{AllowsPlain: o.AllowsPlain}); err != nil {
+			return out, err
+		}
+	}
+
 	if err := c.copyData(ctx, b, to); err != nil {
 		return out, err
 	}

@@ -22,6 +22,9 @@ type CopyOptions struct {
 	// Re-encrypting a backup that has other recipients requires a matching key in [Catalog.Identities].
 	Recipients *seal.Recipients
 
+	// AllowsPlain lets every store take the copy of an unencrypted backup; see [Catalog.CheckPlain].
+	AllowsPlain bool
+
 	// SignKey signs the manifest of the copy if a signed backup is encrypted. Encrypting changes the manifest, so the original
 	// signature cannot be reused. The original signature is verified before the new manifest is signed.
 	SignKey ed25519.PrivateKey

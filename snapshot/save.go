@@ -135,7 +135,8 @@ type Stored struct {
 // Save fails, an existing file is unchanged, and no incomplete backup is listed.
 //
 // The destinations (each store, File and Out) fail independently. After a partial failure, Save returns both the error
-// and a Saved that lists the successes. If all destinations fail, the Saved is nil.
+// and a Saved that lists the successes. If all destinations fail, the Saved is nil. A store also fails if it takes no
+// unencrypted backup; see [Catalog.CheckPlain].
 //
 // If a tenth or more of the db is free pages, the backups have zeros in these pages, and therefore another digest than the member's
 // stream. That does not apply to an emergency backup, without compression, or if File or Out is set.

@@ -62,7 +62,7 @@ func (s *save) openTargets(ctx context.Context) error {
 		s.targets = append(s.targets, t)
 		wg.Go(func() {
 			defer fail.Recover(s.Log, &t.Err)
-			t.ancestry, t.Err = s.findAncestry(ctx, c)
+			t.ancestry, t.Err = s.openTarget(ctx, c)
 			if t.Err == nil && s.isBehindLog(ctx, c, t.lineage) {
 				isReverted.Store(true)
 			}
@@ -94,16 +94,25 @@ func (s *save) openTargets(ctx context.Context) error {
 	for _, t := range s.targets {
 		t.prefix = backupPrefix(t.Catalog.Cluster, t.lineage, s.id)
 		s.warnOfClock(t)
-		if t.lastTrusted != nil && t.lastTrusted.Encryption != nil && s.Seal.Recipients == nil {
-			s.Log.Warn("this backup is NOT encrypted, although the one before it is", "store", t.Catalog.Store.String(),
-				"before", t.lastTrusted.ID, "hint", "give --encrypt-to, or the --config of the other backups")
-		}
 	}
 
 	if s.hasNoDestination() {
 		return s.storeErrors()
 	}
 	return nil
+}
+
+// openTarget returns the ancestry of the new backup in one store. It fails if that store would not take the backup unencrypted.
+func (s *save) openTarget(ctx context.Context, c *Catalog) (ancestry, error) {
+	if err := CheckPlainURL(c.Store.String(), s.Seal); err != nil {
+		return ancestry{}, err
+	}
+
+	p, err := s.findAncestry(ctx, c)
+	if err != nil {
+		return p, err
+	}
+	return p, c.checkPlainAfter(p.search.listed, s.Seal)
 }
 
 // beginLineages chooses the new backup's lineage (cluster history) for each store in which no existing lineage matched. It

@@ -16,6 +16,9 @@ type Encryption struct {
 	SignKeyFile     string
 	VerifyKeyFiles  []string
 
+	// AllowsPlain is true if the file has "recipients: [none]". Recipients is then empty.
+	AllowsPlain bool
+
 	// RecoveryRecipient is the public half of the recovery key, or "" if none is configured. The private half is kept
 	// outside the cluster. Only the recovery key can decrypt the configuration and secrets that are saved in a backup.
 	RecoveryRecipient string
@@ -29,9 +32,17 @@ func (e Encryption) KeyFiles() []string {
 // Encrypts reports whether new backups are encrypted.
 func (e Encryption) Encrypts() bool { return len(e.Recipients)+len(e.RecipientsFiles) > 0 }
 
+// RecipientFlags returns the values of --encrypt-to that have the same effect as the key "recipients".
+func (e Encryption) RecipientFlags() []string {
+	if e.AllowsPlain {
+		return []string{seal.NoRecipients}
+	}
+	return e.Recipients
+}
+
 func (e *Encryption) shape() *shape {
 	return &shape{"encryption", []key{
-		list("recipients", &e.Recipients, recipientOf(new(seal.Recipients))),
+		list("recipients", &e.Recipients, orNone(recipientOf(new(seal.Recipients)))),
 		files("recipientsFiles", &e.RecipientsFiles),
 		text("recoveryRecipient", &e.RecoveryRecipient, recipientOf(new(seal.Recipients))),
 		files("identityFiles", &e.IdentityFiles),
@@ -51,6 +62,31 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 			}
 		}
 		return v.text
+	}
+}
+
+// orNone makes a reader of public keys also accept [seal.NoRecipients].
+func orNone(read func(*reader, value) string) func(*reader, value) string {
+	return func(r *reader, v value) string {
+		if v.text == seal.NoRecipients {
+			return v.text
+		}
+		return read(r, v)
+	}
+}
+
+// checkRecipients turns [seal.NoRecipients] into AllowsPlain, and refuses it beside a public key.
+func (r *reader) checkRecipients(e *Encryption) {
+	i := slices.Index(e.Recipients, seal.NoRecipients)
+	if i < 0 {
+		return
+	}
+
+	e.AllowsPlain = true
+	e.Recipients = slices.Delete(e.Recipients, i, i+1)
+	if e.Encrypts() {
+		r.reject(r.values[&e.Recipients][i], "none turns off encryption, but the cluster also has public keys",
+			"remove none, or remove the other recipients and recipientsFiles")
 	}
 }
 

@@ -150,6 +150,9 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 	return all, given
 }
 
+// Saves reports whether a daemon writes the cluster's data to its stores: as backups, captured changes or emergency backups.
+func (c *Cluster) Saves() bool { return c.Has(jobname.Snapshot) || len(c.Capture) > 0 || c.Local != "" }
+
 func (r *reader) checkCluster(c *Cluster) {
 	r.checkKeyPair(&c.Cert, &c.Key)
 	for _, v := range append([]value{r.valueOf(&c.Local)}, r.values[&c.Endpoints]...) {
@@ -163,6 +166,7 @@ func (r *reader) checkCluster(c *Cluster) {
 		r.reject(r.valueOf(&c.Password), "a password is set without a user", "set user in the same section")
 	}
 
+	r.checkRecipients(&c.Encryption)
 	if len(c.WithFiles) > 0 && !c.Encryption.Encrypts() {
 		r.reject(r.valueOf(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
 			"set encryption.recipients, or remove this setting")

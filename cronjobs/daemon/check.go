@@ -77,6 +77,7 @@ func (s *Service) checkFile() (results []Checked) {
 		if e := cluster.Encryption; len(e.VerifyKeyFiles) > 0 && e.SignKeyFile == "" {
 			t.add("keys", "", jobs.ErrUnsigned)
 		}
+		t.addRefusals(PlainBuckets(cluster))
 		t.checkCapture(cluster)
 		t.warnOfMissingSettings(s.first, cluster)
 		t.checkAuditSkips(cluster)
@@ -124,6 +125,9 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 		return
 	}
 
+	if cluster.Saves() {
+		t.addRefusals(w.CheckPlain(ctx))
+	}
 	if _, err := w.SealInstallation(); err != nil {
 		t.warn("installation", "backups do not include the configuration and its secrets: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // warn adds a warning. A warning does not fail the check, because the setting may be intentional.
@@ -25,15 +26,10 @@ func (t *Checked) warnOfMissingSettings(f *config.File, c config.Cluster) {
 		t.warn("alerts", "%v: %s", errNoAlerting, fail.Hint(errNoAlerting))
 	}
 
-	encrypted := c.Encryption.Encrypts()
-	remote := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return !s.IsDirectory() })
 	onlyForeign := c.Has(jobname.VerifyForeign) && !c.Has(jobname.Snapshot)
-	switch {
-	case encrypted, onlyForeign:
-	case len(c.Encryption.IdentityFiles) > 0:
+	isUndecided := !c.Encryption.Encrypts() && !c.Encryption.AllowsPlain
+	if isUndecided && len(c.Encryption.IdentityFiles) > 0 && !onlyForeign {
 		t.warn("encryption", "identityFiles is set, but not recipients: backups are not encrypted")
-	case remote:
-		t.warn("encryption", "backups contain every Secret of the cluster and are uploaded unencrypted; set recipients to encrypt them")
 	}
 
 	for _, j := range c.Jobs {
@@ -52,6 +48,28 @@ func (t *Checked) warnOfMissingSettings(f *config.File, c config.Cluster) {
 	if c.Has(jobname.Prune) && !c.Has(jobname.Verify) && !c.Has(jobname.Rehearse) {
 		t.warn("jobs", "the verify and rehearse jobs have no schedule, so backups are never re-verified; "+
 			"prune keeps emergency backups until you verify a backup")
+	}
+}
+
+// PlainBuckets returns an error for each bucket that would refuse the backups of a cluster because they are unencrypted. It needs
+// no keys, and no access to the stores.
+func PlainBuckets(c config.Cluster) (refused []error) {
+	if !c.Saves() || c.Encryption.Encrypts() {
+		return nil
+	}
+
+	for _, s := range c.Stores {
+		if err := snapshot.CheckPlainURL(s.URL, seal.Options{AllowsPlain: c.Encryption.AllowsPlain}); err != nil {
+			refused = append(refused, fmt.Errorf("store %s: %w", s.Name, err))
+		}
+	}
+	return refused
+}
+
+// addRefusals adds a failure for each store that takes no unencrypted backups.
+func (t *Checked) addRefusals(refused []error) {
+	for _, err := range refused {
+		t.add("encryption", "", err)
 	}
 }
 

@@ -61,6 +61,7 @@ func readFiles[T any](w *Worker, what string, do func() (T, error)) (value T, er
 // readKeys reads the keys to encrypt, decrypt, sign and verify backups.
 func (w *Worker) readKeys(e config.Encryption) error {
 	var err error
+	w.seal.AllowsPlain = e.AllowsPlain
 	w.seal.Recipients, err = keys.Recipients(keys.Option{Name: "recipients", Values: e.Recipients}, keys.Option{Name: "recipientsFiles", Values: e.RecipientsFiles})
 	if err == nil {
 		err = fail.As(fail.ErrUsage, w.seal.Check())
@@ -156,6 +157,27 @@ func (w *Worker) CheckIdentities() error {
 		return errWrongIdentity
 	}
 	return fail.As(fail.ErrUsage, err)
+}
+
+// CheckPlain returns an error for each store that would refuse the cluster's backups because they are unencrypted. It ignores the
+// stores that cannot be read.
+func (w *Worker) CheckPlain(ctx context.Context) (refused []error) {
+	_, failed := split(queryStores(ctx, w, scanWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
+		return struct{}{}, w.checkPlainIn(ctx, s)
+	}))
+	return slices.DeleteFunc(failed, func(err error) bool { return !errors.Is(err, snapshot.ErrUnencrypted) })
+}
+
+func (w *Worker) checkPlainIn(ctx context.Context, s *configuredStore) error {
+	if err := snapshot.CheckPlainURL(s.config.URL, w.seal); err != nil || w.seal.IsChosen() {
+		return err
+	}
+
+	v, err := w.openStore(ctx, s)
+	if err != nil {
+		return err
+	}
+	return v.CheckPlain(ctx, w.seal)
 }
 
 // noPassphrase refuses an identity that needs a passphrase, because a daemon cannot prompt for it.

@@ -65,7 +65,7 @@ func (s *snapshotRun) describe(ctx context.Context) (*runbook.Cluster, error) {
 	keys := s.Worker.cluster.Encryption
 	stores := runbook.Stores{
 		Cluster: s.Worker.cluster.Name, Identities: keys.IdentityFiles, VerifyKeys: keys.VerifyKeyFiles,
-		Recipients: keys.Recipients, RecipientsFiles: keys.RecipientsFiles, SignKey: keys.SignKeyFile,
+		Recipients: keys.RecipientFlags(), RecipientsFiles: keys.RecipientsFiles, SignKey: keys.SignKeyFile,
 	}
 	for _, store := range s.Worker.cluster.Stores {
 		stores.URLs = append(stores.URLs, store.URL)

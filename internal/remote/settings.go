@@ -29,6 +29,8 @@ type Backups struct {
 	Recipients []byte // one recipient per line
 	SignKey    []byte
 	CacheDir   string // a directory on the remote host for fetched snapshots, or ""
+
+	AllowsPlain bool // the user has chosen unencrypted backups
 }
 
 // A Store is the location of backups, with the credentials to access it. If it has no credentials, the credentials in the

@@ -207,6 +207,9 @@ func (v *View) canSave(s *source) bool {
 }
 
 func (v *View) lacksSaveKey() bool {
-	lacksRecipients := len(v.Backup.Keys) > 0 && !v.CanEncrypt
+	lacksRecipients := v.needsEncryption() && !v.CanEncrypt
 	return v.LacksKey || v.LacksSignKey || lacksRecipients
 }
+
+// needsEncryption reports whether a new backup must be encrypted.
+func (v *View) needsEncryption() bool { return len(v.Backup.Keys) > 0 || v.StoresRefusePlain }

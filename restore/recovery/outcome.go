@@ -214,7 +214,7 @@ func (v *View) saveByHand() string {
 		return line + " --store URL"
 	}
 
-	if len(v.Backup.Keys) > 0 && !v.ConfigEncrypts {
+	if v.needsEncryption() && !v.ConfigEncrypts {
 		line += " --encrypt-to KEY"
 	}
 	if v.Backup.Files && len(v.WithFiles) == 0 {

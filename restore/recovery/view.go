@@ -65,6 +65,8 @@ type Options struct {
 	LacksSignKey bool   // backups must be signed, but the signing key is missing
 	LacksKey     bool   // a configured key for new backups cannot be read
 
+	StoresRefusePlain bool // none of the stores would take an unencrypted backup
+
 	ConfigEncrypts bool     // whether the configuration names recipients for new backups
 	WithFiles      []string // the host files to include in a new backup
 

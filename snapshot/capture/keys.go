@@ -9,7 +9,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
-	"github.com/etcdha/etcdha/storage"
 )
 
 // ownKey returns the public key that verifies this capture's segments, or nil if the capture does not sign them.
@@ -20,31 +19,24 @@ func (c *capture) ownKey() []ed25519.PublicKey {
 	return []ed25519.PublicKey{c.SignKey.Public().(ed25519.PublicKey)}
 }
 
-// checkProtection returns an error if the newest backup is encrypted, but the log would not be. It logs a warning if
-// the backup is signed, but the log would not be.
+// checkProtection returns an error if the store takes no unencrypted changes, and the log would be unencrypted. It logs a warning
+// if the newest backup is signed, but the log would not be.
 func (c *capture) checkProtection(ctx context.Context) error {
-	if hasBoth := c.Seal.Recipients != nil && c.SignKey != nil; hasBoth || c.status.Revision > 0 {
+	if c.status.Revision > 0 {
 		return nil
+	}
+	if err := c.Catalog.CheckPlain(ctx, c.Seal); err != nil || c.SignKey != nil {
+		return err
 	}
 
 	listed, err := c.Catalog.Index(ctx)
 	if len(listed) == 0 {
 		return err
 	}
-
-	newest := c.Catalog.LastListed(listed)
-	switch b, err := c.Catalog.Read(ctx, newest); {
-	case errors.Is(err, storage.ErrUnavailable):
-		return err
-	case err == nil && b.Encryption != nil && c.Seal.Recipients == nil:
-		return fail.WithHint(fail.Usagef("backup %s is encrypted, but the change log would be stored unencrypted", b.ID),
-			"set the same recipients as for the backups, with --encrypt-to or the encryption setting in the configuration. "+
-				"To stop encrypting, take an unencrypted backup first")
-	case newest.Signed && c.SignKey == nil && c.status.Err == nil:
+	if c.Catalog.LastListed(listed).Signed && c.status.Err == nil {
 		c.Log.Warn("the backups are signed, but the captured changes are not, so a restore with --verify-key will refuse the changes",
 			"hint", "use the same signing key as for the backups")
 	}
-
 	return nil
 }
 

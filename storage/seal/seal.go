@@ -46,7 +46,16 @@ type Options struct {
 	Level int
 
 	Recipients *Recipients // nil disables encryption
+
+	// AllowsPlain means that the user has chosen to store unencrypted data. It has no effect if Recipients is set.
+	AllowsPlain bool
 }
+
+// NoRecipients is what a user gives in place of a public key to choose [Options.AllowsPlain].
+const NoRecipients = "none"
+
+// IsChosen reports whether the user has decided about encryption, either with recipients or against them.
+func (o Options) IsChosen() bool { return o.Recipients != nil || o.AllowsPlain }
 
 // Check validates the options. Any error that it returns is a usage error.
 func (o Options) Check() error {

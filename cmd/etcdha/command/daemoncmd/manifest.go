@@ -77,13 +77,13 @@ func cronjobManifestCommand() *cli.Command {
 		Name:  "manifest",
 		Usage: "print a CronJob for each job of each cluster",
 		UsageText: `etcdha cronjob manifest --store s3://backups/etcd --schedule '0 * * * *' \
-  --image IMAGE | kubectl apply -f -
+  --recipients-file etcdha-key.pub --image IMAGE | kubectl apply -f -
 etcdha cronjob manifest --pvc etcd-backups --schedule @daily --image IMAGE
 etcdha cronjob manifest --config etcdha.yaml --image IMAGE`,
 		Description: `With --schedule, the CronJob backs up the stacked etcd of a kubeadm cluster.
---encrypt-to and --recipients-file encrypt the backups. The --keep flags add a
-daily CronJob that removes old backups. --time-zone applies both to the
-schedules and to the --keep flags.
+--encrypt-to and --recipients-file encrypt the backups, which a bucket requires.
+The --keep flags add a daily CronJob that removes old backups. --time-zone
+applies both to the schedules and to the --keep flags.
 
 The pods read AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and similar
 variables from the Secret etcdha-store, if it exists.
@@ -210,6 +210,9 @@ type input struct {
 
 func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 	file, text, err := readWithoutSecrets(o.config)
+	if err == nil {
+		err = checkPlain(file)
+	}
 	in := input{file: file, text: text}
 	if err == nil && file.Path == option.DefaultConfig {
 		in.warnings = []string{"# These objects replace the systemd service that uses " + file.Path + ". Once they work, run on each node:",
@@ -230,6 +233,9 @@ func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 	if err == nil {
 		err = o.kubeadm.checkNotConfigured(o.config, hasVolume)
 	}
+	if err == nil {
+		err = option.AdviseEncryption(c, checkPlain(file))
+	}
 	if err != nil {
 		return input{}, err
 	}
@@ -240,6 +246,16 @@ func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 		o.objects.CredentialsOptional = true
 	}
 	return input{file, text, o.kubeadm.warnings(file)}, nil
+}
+
+// checkPlain refuses a configuration whose pods could not save to one of their buckets.
+func checkPlain(f *config.File) error {
+	for _, cluster := range f.Clusters {
+		if refused := daemon.PlainBuckets(cluster); len(refused) > 0 {
+			return fmt.Errorf("cluster %s: %w", cluster.Name, refused[0])
+		}
+	}
+	return nil
 }
 
 type renderer func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // kubeadmOptions are the flags that replace the configuration file for the stacked etcd of kubeadm.
@@ -118,10 +119,13 @@ func (o *kubeadmOptions) addEncryption(d *draft) error {
 		d.add(origin{"--with-files", "add --encrypt-to RECIPIENT"}, "  files: ["+strings.Join(files, ", ")+"]")
 	}
 
-	if o.seal.Encrypts() {
+	switch {
+	case o.seal.Encrypts():
 		d.add(origin{}, "  encryption:\n    recipients:")
+	case o.seal.AllowsPlain():
+		d.add(origin{}, "  encryption:\n    recipients: ["+seal.NoRecipients+"]")
 	}
-	for _, recipient := range o.seal.Recipients.Value() {
+	for _, recipient := range o.seal.PublicKeys() {
 		d.add(origin{"--encrypt-to", hint}, "    - "+config.Quote(recipient))
 	}
 	for _, name := range o.seal.RecipientFiles.Value() {
@@ -206,7 +210,7 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 			"# If the store needs that CA, copy the file to each control-plane node, and add --"+flag+" FILE.")
 	}
 
-	if !o.seal.Encrypts() {
+	if !o.seal.Encrypts() && !o.seal.AllowsPlain() { // the stores are directories
 		lines = append(lines, "# The backups are not encrypted. Add --encrypt-to RECIPIENT.")
 	}
 	if f.Clusters[0].Keep.Check() != nil {

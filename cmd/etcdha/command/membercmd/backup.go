@@ -147,6 +147,10 @@ func (o *backupOptions) isWanted() bool { return o.isRequired || !o.store.IsImpl
 
 // tolerate turns an error into a warning if the user has not asked for a backup.
 func (o *backupOptions) tolerate(ctx context.Context, c *cmdline.Call, warning string, err error) error {
+	if errors.Is(err, snapshot.ErrUnencrypted) && o.store.SkipsRefusals && !o.isRequired {
+		c.Log.Warn(warning, "error", err, "hint", fail.Hint(err))
+		return nil
+	}
 	if err == nil || ctx.Err() != nil || o.isWanted() {
 		return err
 	}
@@ -170,6 +174,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	}
 
 	o.store.CreatesNothing = o.store.IsImplied()
+	o.store.SkipsRefusals = !o.store.IsTyped(c)
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
 		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)

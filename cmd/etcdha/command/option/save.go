@@ -3,7 +3,7 @@ package option
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"slices"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
-	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // ChooseMember returns the member to take the snapshot from. The snapshot may be taken by copying the db file on this host.
@@ -29,10 +29,17 @@ func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot
 
 // OpenToSave opens the stores for a new backup, and returns the URLs of the available stores. The second result joins the errors
 // of the unavailable stores. The caller reports that error after the save.
+//
+// A store that takes no unencrypted backup makes OpenToSave fail. With [Store.SkipsRefusals], it is skipped with a warning, and
+// counts as unavailable only if the backup has no other destination.
 func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, unavailable, err error) {
 	wanted := o.URLs.Value()
 	if len(wanted) == 0 { // a save without a store needs no encryption or signing keys
 		return nil, nil, nil
+	}
+
+	if err := CheckBuckets(c, o, s.Seal); err != nil {
+		return nil, nil, err
 	}
 
 	keys, err := o.NewCatalog(ctx)
@@ -45,66 +52,90 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 			o.Cluster), "pass only the cluster name")
 	}
 
-	stores, errs := openTargets(ctx, c, o, keys.Cluster, s.File != "" || s.Out != nil)
-	for i, url := range wanted {
-		catalog := *keys
-		catalog.Store = stores[i]
-		err = errs[i]
-		if errors.Is(err, storage.ErrUnavailable) {
+	var refused []error
+	catalogs, errs := openTargets(ctx, c, o, keys, s)
+	for i, catalog := range catalogs {
+		isGivenTwice := func(other *snapshot.Catalog) bool { return other.Store.String() == catalog.Store.String() }
+		switch err := errs[i]; {
+		case errors.Is(err, storage.ErrUnavailable):
 			unavailable = errors.Join(unavailable, err)
-			continue
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		if slices.ContainsFunc(s.Catalogs, func(other *snapshot.Catalog) bool { return other.Store.String() == catalog.Store.String() }) {
+		case errors.Is(err, snapshot.ErrUnencrypted) && o.SkipsRefusals:
+			refused = append(refused, err)
+		case err != nil:
+			return nil, nil, AdviseEncryption(c, err)
+		case slices.ContainsFunc(s.Catalogs, isGivenTwice):
 			return nil, nil, fail.Usagef("--store %s is given twice", catalog.Store)
+		default:
+			s.Catalogs = append(s.Catalogs, catalog)
+			urls = append(urls, wanted[i])
+			o.warnOfUnusedKeys(c, catalog, s.Seal)
 		}
+	}
 
-		s.Catalogs = append(s.Catalogs, &catalog)
-		urls = append(urls, url)
-		if s.Seal.Recipients == nil && o.mayLackKeys {
-			c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys for this cluster and store",
-				"store", catalog.Store.String(),
-				"hint", "give --encrypt-to; or give --config FILE, where FILE lists this store as one of the cluster's stores")
-		} else if s.Seal.Recipients == nil {
-			WarnUnencrypted(c.Log, url, catalog.Store)
-		}
+	if len(s.Catalogs) == 0 && !hasFile(s) {
+		return nil, errors.Join(append(refused, unavailable)...), nil
+	}
+	for _, err := range refused {
+		c.Log.Warn("skipping a store", "error", err, "hint", fail.Hint(err))
 	}
 	return urls, unavailable, nil
 }
 
-// openTargets opens the stores of a save concurrently. If the save has several targets, each store must also answer a
-// test request in time. Otherwise, a dead store's retries would delay the other targets.
-func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string, hasFile bool) ([]storage.Store, []error) {
+func hasFile(s *snapshot.SaveOptions) bool { return s.File != "" || s.Out != nil }
+
+// warnOfUnusedKeys warns of an unencrypted backup in a directory if this host's configuration may have keys for it.
+func (o *Store) warnOfUnusedKeys(c *cmdline.Call, catalog *snapshot.Catalog, sealing seal.Options) {
+	if o.mayLackKeys && !sealing.IsChosen() {
+		c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys for this cluster and store",
+			"store", catalog.Store.String(),
+			"hint", "give --encrypt-to; or give --config FILE, where FILE lists this store as one of the cluster's stores")
+	}
+}
+
+// openTargets opens the stores of a save concurrently. Each catalog is a copy of keys.
+func openTargets(
+	ctx context.Context, c *cmdline.Call, o *Store, keys *snapshot.Catalog, s *snapshot.SaveOptions,
+) ([]*snapshot.Catalog, []error) {
 	urls := o.URLs.Value()
-	stores := make([]storage.Store, len(urls))
+	catalogs := make([]*snapshot.Catalog, len(urls))
 	errs := make([]error, len(urls))
 
 	var opening fail.Group
 	for i, url := range urls {
-		opening.Go(func() {
-			stores[i], errs[i] = o.Open(ctx, c, url, !o.CreatesNothing)
-			if isAlone := len(urls) == 1 && !hasFile; errs[i] != nil || isAlone {
-				return
-			}
-			_, errs[i] = callStore(ctx, c.Log, url, answerTimeout, func(ctx context.Context) (any, error) {
-				// This request only tests whether the store answers in time. Other errors are reported later, when the
-				// backup is saved.
-				_, _ = changelog.Exists(ctx, stores[i], cluster)
-				return nil, ctx.Err()
-			})
-		})
+		catalogs[i] = new(*keys)
+		opening.Go(func() { errs[i] = openTarget(ctx, c, o, url, catalogs[i], s) })
 	}
 	opening.Wait()
-	return stores, errs
+	return catalogs, errs
 }
 
-// WarnUnencrypted warns of unencrypted backups in a bucket.
-func WarnUnencrypted(log *slog.Logger, url string, store storage.Store) {
-	if !kinds.IsDirectory(url) {
-		log.Warn(
-			"the backup is stored unencrypted: anyone who can read the bucket can read every Secret in the cluster; encrypt with --encrypt-to",
-			"store", store.String())
+// openTarget sets the store of a catalog, and checks that it takes the backup. If the save has several targets, the store must
+// also answer a test request in time. Otherwise, a dead store's retries would delay the other targets.
+func openTarget(ctx context.Context, c *cmdline.Call, o *Store, url string, catalog *snapshot.Catalog, s *snapshot.SaveOptions) error {
+	err := checkBucket(url, s.Seal)
+	if err != nil {
+		return err
 	}
+	catalog.Store, err = o.Open(ctx, c, url, !o.CreatesNothing)
+	if err != nil {
+		return err
+	}
+
+	if isAlone := len(o.URLs.Value()) == 1 && !hasFile(s); !isAlone {
+		_, err = callStore(ctx, c.Log, url, answerTimeout, func(ctx context.Context) (any, error) {
+			// This request only tests whether the store answers in time. Other errors are reported later, when the
+			// backup is saved.
+			_, _ = changelog.Exists(ctx, catalog.Store, catalog.Cluster)
+			return nil, ctx.Err()
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	// An error in listing the backups is reported when the backup is saved.
+	if err := catalog.CheckPlain(ctx, s.Seal); errors.Is(err, snapshot.ErrUnencrypted) {
+		return fmt.Errorf("store %s: %w", catalog.Store, err)
+	}
+	return nil
 }

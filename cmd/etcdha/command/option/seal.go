@@ -1,6 +1,8 @@
 package option
 
 import (
+	"slices"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -13,6 +15,8 @@ import (
 // CategoryKeys is the help topic that lists the flags for encryption and signing keys.
 const CategoryKeys = "keys"
 
+const encryptToVariable = "ETCDHA_ENCRYPT_TO"
+
 // Seal has the flags for how a new backup is compressed, encrypted and signed.
 type Seal struct {
 	Recipients     cli.StringSlice
@@ -20,6 +24,10 @@ type Seal struct {
 	SignKey        string
 	compression    string
 	level          int
+
+	// isNoneTyped is true if the command line has --encrypt-to none. The variable with that value does not turn off the keys of
+	// flags or of the configuration, because it may have been exported for another store.
+	isNoneTyped bool
 }
 
 // Flags returns the flags for compression, encryption and signatures.
@@ -43,10 +51,11 @@ func (o *Seal) KeyFlags() []cli.Flag {
 		&cli.StringSliceFlag{
 			Name:        "encrypt-to",
 			Destination: &o.Recipients,
-			Action:      cmdline.NoneEmpty("encrypt-to"),
-			Usage:       "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated",
-			EnvVars:     []string{"ETCDHA_ENCRYPT_TO"},
-			Category:    CategoryKeys,
+			Action:      o.checkRecipients,
+			Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated. " +
+				"none stores every Secret in plain text",
+			EnvVars:  []string{encryptToVariable},
+			Category: CategoryKeys,
 		},
 		&cli.StringSliceFlag{
 			Name:        "recipients-file",
@@ -68,11 +77,26 @@ func (o *Seal) KeyFlags() []cli.Flag {
 	}
 }
 
-// CheckPlain refuses encryption and signing flags on the command line, because a plain snapshot file supports neither. The first
+// checkRecipients is the action of --encrypt-to. It refuses none beside a public key on the command line.
+func (o *Seal) checkRecipients(c *cli.Context, values []string) error {
+	o.isNoneTyped = slices.Contains(cmdline.Given(c, "encrypt-to"), seal.NoRecipients)
+	if !o.isNoneTyped {
+		return cmdline.RefuseEmpty("encrypt-to", values...)
+	}
+
+	if len(o.PublicKeys())+len(cmdline.Given(c, "recipients-file")) > 0 {
+		return fail.WithHint(fail.Usagef("--encrypt-to none turns off encryption, but the command line also has public keys"),
+			"remove --encrypt-to none, or remove the keys")
+	}
+	o.RecipientFiles = cli.StringSlice{} // a flag takes precedence over a variable
+	return nil
+}
+
+// CheckFile refuses encryption and signing flags on the command line, because a plain snapshot file supports neither. The first
 // result reports whether encryption or signing keys are set elsewhere, for example in the environment.
-func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
+func (o *Seal) CheckFile(c *cmdline.Call) (protects bool, err error) {
 	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
-		if c.IsTyped(flag) {
+		if isNone := flag == "encrypt-to" && o.isNoneTyped; c.IsTyped(flag) && !isNone {
 			return false, fail.WithHint(fail.Usagef("--%s: a snapshot saved to a FILE cannot be encrypted or signed", flag),
 				"use --store for an encrypted or signed backup")
 		}
@@ -81,7 +105,15 @@ func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 }
 
 // Encrypts reports whether there are recipients.
-func (o *Seal) Encrypts() bool { return len(o.Recipients.Value())+len(o.RecipientFiles.Value()) > 0 }
+func (o *Seal) Encrypts() bool { return len(o.PublicKeys())+len(o.RecipientFiles.Value()) > 0 }
+
+// PublicKeys returns the values of --encrypt-to other than none.
+func (o *Seal) PublicKeys() []string {
+	return filter(o.Recipients.Value(), func(value string) bool { return value != seal.NoRecipients })
+}
+
+// AllowsPlain reports whether the user has chosen unencrypted backups.
+func (o *Seal) AllowsPlain() bool { return !o.Encrypts() && len(o.Recipients.Value()) > 0 }
 
 // Apply reads the recipients and the signing key, and sets the options for compression, encryption and signing in s.
 func (o *Seal) Apply(s *snapshot.SaveOptions) error {
@@ -96,8 +128,9 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 		return err
 	}
 
+	s.Seal.AllowsPlain = o.AllowsPlain()
 	s.Seal.Recipients, err = keys.Recipients(
-		keys.Option{Name: "--encrypt-to", Values: o.Recipients.Value()},
+		keys.Option{Name: "--encrypt-to", Values: o.PublicKeys()},
 		keys.Option{Name: "--recipients-file", Values: o.RecipientFiles.Value()},
 	)
 	if err != nil {

@@ -162,13 +162,28 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 	changesHosts := o.store != nil && o.store.NamesHosts != nil
 	f, err := readConfig(s.File, s.File == DefaultConfig && !changesHosts)
 	if err != nil {
-		if o.store != nil {
-			o.store.mayLackKeys = true
-		}
-		return Settings{}, s.tolerate(c, err)
+		return Settings{}, o.withoutFile(c, r, s, err)
 	}
 
 	return o.apply(ctx, c, r, s, f)
+}
+
+// withoutFile decides whether a command goes on after its configuration file could not be read.
+//
+// A command that reads or writes the backups of a store must not go on, because the file may have the keys that encrypt, sign and
+// verify them. A file that is closed to this user is not meant for this user's commands.
+func (o options) withoutFile(c *cmdline.Call, r *request, s Settings, err error) error {
+	usesBackups := r.givesStores && (r.need == NeedsStore || o.seal != nil)
+	isClosed := len(readable([]string{s.File})) == 0
+	if usesBackups && !isClosed && !s.isRequired {
+		return fail.ReplaceHint(err, "%s\n%s may have keys for this store. To go on without it, add your keys to this line:\n  %s --config %s",
+			fail.Hint(err), s.File, RetypeWithout(c), os.DevNull)
+	}
+
+	if o.store != nil {
+		o.store.mayLackKeys = true
+	}
+	return s.tolerate(c, err)
 }
 
 // apply fills in the options from a configuration file, if the command refers to a cluster or store in that file.

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // receive fills in the options from the settings that etcdha recover has sent to this host. This host's own
@@ -54,6 +55,7 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 
 	var urls []string
 	o.cacheDir = b.CacheDir
+	o.hasReceivedNone = b.AllowsPlain
 	o.received = make(map[string]map[string]string)
 	for i, store := range b.Stores {
 		secrets := make(map[string]string)
@@ -89,6 +91,9 @@ func (o *Seal) receive(r *remote.Received) (err error) {
 	}
 	recipients, recipientsErr := saveKeys(r, "recipients", r.Backups.Recipients)
 	setDefault(&o.RecipientFiles, recipients)
+	if r.Backups.AllowsPlain {
+		setDefault(&o.Recipients, []string{seal.NoRecipients})
+	}
 	o.SignKey, err = r.Save("sign-key", r.Backups.SignKey)
 	return errors.Join(recipientsErr, err)
 }

@@ -157,8 +157,8 @@ func (o *Seal) use(s Settings) {
 	}
 
 	file := s.Cluster.Encryption
-	if !o.Encrypts() {
-		setDefault(&o.Recipients, file.Recipients)
+	if !o.Encrypts() && !o.isNoneTyped {
+		o.Recipients = *cli.NewStringSlice(slices.Concat(o.Recipients.Value(), file.RecipientFlags())...)
 		setDefault(&o.RecipientFiles, file.RecipientsFiles)
 	}
 	o.SignKey = cmp.Or(o.SignKey, file.SignKeyFile)

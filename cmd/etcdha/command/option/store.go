@@ -47,6 +47,9 @@ type Store struct {
 	// CreatesNothing keeps a save from creating a missing directory, whose disk may not be mounted.
 	CreatesNothing bool
 
+	// SkipsRefusals makes a save skip the stores that take no unencrypted backup, instead of failing before it begins.
+	SkipsRefusals bool
+
 	WritesIfTyped bool // set by a command that writes only to stores on its command line
 
 	// NamesHosts is set by a command that can work on other hosts. It reports whether the user has named such hosts.
@@ -60,6 +63,8 @@ type Store struct {
 	// mayLackKeys is true if the configuration file may have encryption keys that this command does not use. Either the
 	// file was ignored, or its keys are for another cluster or store.
 	mayLackKeys bool
+
+	hasReceivedNone bool // etcdha recover has sent --encrypt-to none
 
 	completed map[string]string // maps each given URL to that URL with the configured parameters
 

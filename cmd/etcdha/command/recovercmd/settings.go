@@ -25,8 +25,10 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // configuredCluster describes the cluster in the default configuration file. It returns nil if that file is not used.
@@ -64,7 +66,11 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 			o.store.Settings.File, "error", err)
 		f.LacksKey = true
 	}
+	b.AllowsPlain = o.seal.AllowsPlain()
 	f.CanEncrypt = len(b.Recipients) > 0
+	f.StoresRefusePlain = !slices.ContainsFunc(o.store.URLs.Value(), func(url string) bool {
+		return snapshot.CheckPlainURL(url, seal.Options{AllowsPlain: b.AllowsPlain}) == nil
+	})
 	f.CanSign = len(b.SignKey) > 0
 	f.LacksSignKey = len(b.VerifyKeys) > 0 && o.seal.SignKey == ""
 
@@ -98,7 +104,7 @@ func readKeys(flag string, files []string) (keys [][]byte, _ error) {
 
 // addSeal adds the encryption recipients and the signing key for a new backup.
 func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
-	recipients := []byte(strings.Join(o.seal.Recipients.Value(), "\n") + "\n")
+	recipients := []byte(strings.Join(o.seal.PublicKeys(), "\n") + "\n")
 	if bytes.Contains(recipients, []byte(config.Placeholder)) {
 		return fail.Usagef("an encryption recipient refers to an environment variable that is not set")
 	}

@@ -214,7 +214,7 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 
 	if configured := from.Settings.Cluster; configured != nil {
 		keys := configured.Encryption
-		s.Recipients = keys.Recipients
+		s.Recipients = keys.RecipientFlags()
 		s.RecipientsFiles = keys.RecipientsFiles
 		s.SignKey = keys.SignKeyFile
 	}

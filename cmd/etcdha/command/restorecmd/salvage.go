@@ -173,8 +173,12 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 
 	var lost error
 	if c.IsTyped("store") && !o.dryRun { // open the stores first, to fail before the long salvage
-		if err = o.applySeal(&save, plan.Newest); err == nil {
+		if err = o.seal.Apply(&save); err == nil {
 			_, lost, err = option.OpenToSave(ctx, c, &o.store, &save)
+		}
+		if errors.Is(err, snapshot.ErrUnencrypted) { // the user may have meant --store only as a source
+			err = fail.ReplaceHint(err, "%s\nto read the store without saving to it, put its URL into ETCDHA_STORE instead of --store",
+				fail.Hint(err))
 		}
 		if nowhere := len(save.Catalogs) == 0 && o.out == ""; err != nil || nowhere {
 			return s, nil, cmp.Or(err, lost)
@@ -220,18 +224,6 @@ func (o *salvageOptions) save(
 	settings.Live = settings.Cluster
 	writer, _ := settings.NewWriter(c, nil) // cannot fail without --with-files
 	return writer.Save(ctx, s, endpoints)
-}
-
-// applySeal sets the encryption of the new backup. It refuses to store plaintext Secrets next to encrypted backups,
-// because the user may have meant --store only as a source.
-func (o *salvageOptions) applySeal(save *snapshot.SaveOptions, newest *snapshot.Backup) error {
-	err := o.seal.Apply(save)
-	if err == nil && o.wouldBePlain(newest) {
-		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, but the salvaged data would be saved there unencrypted"),
-			"to encrypt the new backup, add --encrypt-to. To read the store without saving to it, "+
-				"put the store URL in the environment variable ETCDHA_STORE instead of passing --store")
-	}
-	return err
 }
 
 // wouldBePlain reports whether the newest backup is encrypted, and a new one would not be.

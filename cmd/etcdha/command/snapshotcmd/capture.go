@@ -66,6 +66,9 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err := o.seal.Apply(&s); err != nil {
 		return err
 	}
+	if err := option.CheckBuckets(c, &o.store, s.Seal); err != nil {
+		return err
+	}
 	writer, err := o.store.Settings.NewWriter(c, o.files.Value())
 	if err != nil {
 		return err

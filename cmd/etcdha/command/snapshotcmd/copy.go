@@ -19,6 +19,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // copyOptions are the flags of snapshot copy.
@@ -44,7 +46,8 @@ etcdha snapshot copy --all --store /var/backups/etcd --to /mnt/backups`,
 keep two stores in sync. Captured changes are not copied.
 
 With --encrypt-to, the copies are encrypted. Backups that are encrypted to other recipients
-need an --identity. --sign-key re-signs the copies of signed backups.`,
+need an --identity. --sign-key re-signs the copies of signed backups. A bucket takes an
+unencrypted copy only with --encrypt-to none, which never decrypts a backup.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{
@@ -82,12 +85,16 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 			"etcdha snapshot copy latest --to s3://bucket/prefix")
 	}
 
-	seal, err := o.encryption(c)
+	copying, err := o.encryption(c)
 	if err != nil {
 		return err
 	}
 	backups, unreadable, err := o.backups(ctx, c)
 	if err != nil {
+		return err
+	}
+
+	if err := o.approvePlain(ctx, c, backups, &copying); err != nil {
 		return err
 	}
 
@@ -103,13 +110,14 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if err != nil {
 		return fmt.Errorf("--to: %w", err)
 	}
-	if seal.Recipients != nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }) {
+	isInTarget := func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }
+	if copying.Recipients != nil && slices.ContainsFunc(backups, isInTarget) {
 		return fail.WithHint(fail.Usagef("--to is the same store as the source, and existing backups cannot be encrypted in place"),
 			"write the encrypted copies to another directory or prefix")
 	}
 
-	o.warn(ctx, c, backups, to, seal)
-	if err := cmp.Or(o.copyTo(ctx, c, backups, to, seal), unreadable); err != nil {
+	o.warnOfChanges(ctx, c)
+	if err := cmp.Or(o.copyTo(ctx, c, backups, to, copying), unreadable); err != nil {
 		return err
 	}
 
@@ -117,13 +125,42 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	return nil
 }
 
-// warn logs a warning if a copy will be unencrypted. It also warns if a source store has a change log (the writes saved between
-// backups), because the change log is not copied.
-func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []storedBackup, to storage.Store, seal snapshot.CopyOptions) {
-	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.Encryption == nil }) {
-		option.WarnUnencrypted(c.Log, o.to, to)
+// approvePlain refuses the whole command if the target would refuse an unencrypted backup that it lacks. Otherwise it allows
+// unencrypted copies, so that the encrypted backups that this command copies do not block the later ones.
+func (o *copyOptions) approvePlain(ctx context.Context, c *cmdline.Call, backups []storedBackup, copying *snapshot.CopyOptions) error {
+	plain := slices.DeleteFunc(slices.Clone(backups), func(b storedBackup) bool { return b.Encryption != nil })
+	if len(plain) == 0 || copying.Recipients != nil || copying.AllowsPlain {
+		return nil
 	}
 
+	to, err := o.source.Store.Open(ctx, c, o.to, false)
+	if err != nil && kinds.IsDirectory(o.to) { // the copy creates the directory, or reports the error
+		copying.AllowsPlain = true
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("--to: %w", err)
+	}
+
+	target := &snapshot.Catalog{Store: to, Cluster: plain[0].Cluster.Name, Now: cmdline.Now}
+	refusal := target.CheckPlain(ctx, seal.Options{})
+	if refusal == nil {
+		copying.AllowsPlain = true
+		return nil
+	}
+
+	listed, err := target.Index(ctx)
+	isMissing := func(b storedBackup) bool {
+		return !slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.ID == b.ID })
+	}
+	if err != nil || slices.ContainsFunc(plain, isMissing) {
+		return option.AdviseEncryption(c, fmt.Errorf("--to %s: %w", to, refusal))
+	}
+	return nil
+}
+
+// warnOfChanges warns if a source store has a change log (the writes saved between backups), because the change log is not copied.
+func (o *copyOptions) warnOfChanges(ctx context.Context, c *cmdline.Call) {
 	hasChanges := func(s source.Store) bool {
 		captured, _ := changelog.Exists(ctx, s.Catalog.Store, s.Catalog.Cluster) // an error only suppresses this warning
 		return captured
@@ -141,7 +178,7 @@ func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) 
 		if c.IsTyped("sign-key") {
 			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: only a re-encrypted copy is signed again")
 		}
-		return snapshot.CopyOptions{}, nil
+		return snapshot.CopyOptions{AllowsPlain: o.seal.AllowsPlain() || o.source.Store.AllowsPlainCopies(o.to)}, nil
 	}
 
 	var s snapshot.SaveOptions

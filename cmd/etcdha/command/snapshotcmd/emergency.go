@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -54,35 +55,28 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 		catalog.Cluster = name
 	}
 
+	if err := catalog.CheckPlain(ctx, s.Seal); err != nil {
+		return option.AdviseEncryption(c, err)
+	}
+
 	listed, err := catalog.Index(ctx)
 	if err != nil {
 		return err
 	}
 	slices.SortFunc(listed, func(a, b snapshot.Listing) int { return strings.Compare(b.ID, a.ID) }) // newest first; an ID begins with its time
 
-	var unreadable error
 	for _, l := range listed {
 		b, err := catalog.Read(ctx, l)
 		switch {
-		case err != nil:
-			unreadable = fmt.Errorf("read backup %s: %w", l.ID, err) // try an older backup
-			continue
-		case b.Kind != snapshot.KindOrdinary:
-			continue
-		case b.Encryption != nil && s.Seal.Recipients == nil:
-			return fail.WithHint(fail.Usagef("existing backups of cluster %s are encrypted, but this one would not be", catalog.Cluster),
-				"encrypt it with --encrypt-to, or save it to a local FILE instead")
+		case err != nil || b.Kind != snapshot.KindOrdinary:
+			continue // try an older backup
 		case l.Signed && s.SignKey == nil:
 			return fail.WithHint(fail.Usagef("existing backups of cluster %s are signed, but this one would not be", catalog.Cluster),
 				"sign it with --sign-key")
 		}
 		return nil
 	}
-
-	if s.Seal.Recipients != nil {
-		return nil // the new backup is encrypted anyway, so unreadable backups do not matter
-	}
-	return unreadable
+	return nil
 }
 
 // nameIn returns the cluster name under which a store keeps the backups of the cluster with the given ID. It returns

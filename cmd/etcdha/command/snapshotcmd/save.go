@@ -68,9 +68,10 @@ etcdha snapshot save --store s3://bucket/prefix --recipients-file recipients.txt
 		ArgsUsage: "[FILE]",
 		Description: `FILE gets the same bytes that etcdctl would write. It is replaced atomically after the
 snapshot is verified. --store adds a backup to a store: compressed, with a manifest, and
-encrypted if --encrypt-to is given. The snapshot is read once and written to FILE and
-every store; a failure of one store does not affect the others. With - as FILE, the
-snapshot goes to stdout after it is verified; if verification fails, nothing is written.`,
+encrypted if --encrypt-to is given, which a bucket requires. The snapshot is read once and
+written to FILE and every store; a failure of one store does not affect the others. With -
+as FILE, the snapshot goes to stdout after it is verified; if verification fails, nothing
+is written.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
@@ -208,9 +209,13 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 	}
 
 	if len(o.store.URLs.Value()) > 0 {
-		return o.seal.Apply(s)
+		if err := o.seal.Apply(s); err != nil {
+			return err
+		}
+		o.store.SkipsRefusals = o.emergency && len(c.Args) > 0 && !o.store.IsTyped(c)
+		return option.CheckBuckets(c, &o.store, s.Seal)
 	}
-	protects, err := o.seal.CheckPlain(c)
+	protects, err := o.seal.CheckFile(c)
 	if err != nil {
 		return err
 	}

@@ -59,3 +59,22 @@ Of (list values config spool unknown): the stores that the clusters use, as JSON
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/*
+Of the effective configuration: refuses a bucket that would refuse every backup of the pods. Helm cannot call daemon.PlainBuckets,
+as the commands do, so TestChartRefusesTheSameBuckets compares the two.
+*/}}
+{{- define "etcdha.checkPlain" -}}
+{{- range $cluster := .clusters -}}
+{{- $saves := or .jobs.snapshot .local (include "etcdha.captures" . | atoi) -}}
+{{- if and $saves (not (or (.encryption).recipients (.encryption).recipientsFiles)) -}}
+{{- range .stores -}}
+{{- if contains "://" (dig (toString .) "url" "" $.stores | trimPrefix "file://") -}}
+{{- fail (printf "cluster %v: store %v: refusing to store every Secret of the cluster unencrypted in a bucket; %s" $cluster.name .
+      (print "put a public key into encryption.recipients, or none for plain text. To create a key, run this line, and keep the file "
+             "etcdha-key outside the cluster: ssh-keygen -q -t ed25519 -N '' -f etcdha-key && cat etcdha-key.pub")) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

@@ -1,4 +1,5 @@
 {{- include "etcdha.checkVolumes" . -}}
+{{- if .Files -}}{{- include "etcdha.checkPlain" (include "etcdha.effective" . | fromJson) -}}{{- end -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,0 +1,69 @@
+package option
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// This file applies [snapshot.Catalog.CheckPlain] to a command line.
+
+// CheckBuckets refuses an unencrypted backup in a bucket without opening any store. It does nothing if [Store.SkipsRefusals] is set.
+func CheckBuckets(c *cmdline.Call, o *Store, sealing seal.Options) error {
+	if o.SkipsRefusals {
+		return nil
+	}
+
+	for _, url := range o.URLs.Value() {
+		if err := checkBucket(url, sealing); err != nil {
+			return AdviseEncryption(c, err)
+		}
+	}
+	return nil
+}
+
+func checkBucket(url string, sealing seal.Options) error {
+	if _, _, isKnown := kinds.Find(url); !isKnown {
+		return nil // opening the store reports the mistyped URL
+	}
+	if err := snapshot.CheckPlainURL(url, sealing); err != nil {
+		return fmt.Errorf("store %s: %w", source.Place(url), err)
+	}
+	return nil
+}
+
+// AdviseEncryption gives a [snapshot.ErrUnencrypted] a hint with this command line for each choice. It returns other errors as
+// they are.
+func AdviseEncryption(c *cmdline.Call, err error) error {
+	if !errors.Is(err, snapshot.ErrUnencrypted) {
+		return err
+	}
+
+	line := RetypeWithout(c)
+	encrypted := "to encrypt, add --encrypt-to for each public key of the other backups"
+	if errors.Is(err, snapshot.ErrPlainBucket) {
+		encrypted = fmt.Sprintf("if you have a public key, add --encrypt-to KEY. Otherwise create one, and keep the file %s "+
+			"outside the cluster:\n  %s && %s --recipients-file %[1]s.pub", snapshot.KeyFile, snapshot.NewKeyCommand, line)
+	}
+	return fail.ReplaceHint(err, "%s\nto store the Secrets in plain text:\n  %s --encrypt-to %s", encrypted, line, seal.NoRecipients)
+}
+
+// AllowsPlainCopies reports whether the user has chosen, other than by a flag, that a store takes copies of unencrypted backups.
+func (o *Store) AllowsPlainCopies(url string) bool {
+	if o.hasReceivedNone || os.Getenv(encryptToVariable) == seal.NoRecipients {
+		return true
+	}
+
+	cluster := o.Settings.Cluster
+	isTarget := func(store config.Store) bool { return o.matches(url, store) }
+	return cluster != nil && cluster.Encryption.AllowsPlain && slices.ContainsFunc(cluster.Stores, isTarget)
+}
