@@ -52,6 +52,7 @@ func s3Command(t *testing.T, server func() *s3test.Server) func(*testscript.Test
 		} else {
 			server().MakeBucket(t, args[0])
 		}
+		ts.Setenv("ETCDHA_ENCRYPT_TO", "none") // most scripts read the bucket without a key
 		for _, pair := range s3test.Env() {
 			name, value, _ := strings.Cut(pair, "=")
 			ts.Setenv(name, value)

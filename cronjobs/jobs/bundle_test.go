@@ -38,6 +38,7 @@ func newBucketWorld(t *testing.T, settings ...string) *bucketWorld {
 		t.Setenv(name, value)
 	}
 	w.proxy = w.server.NewProxy(t)
+	w.config.Encryption.AllowsPlain = true
 	w.config.Stores = []config.Store{{
 		Name: "s3", URL: w.proxy.URL("backups", "etcd", settings...).String(),
 		AccessKey: w.server.AccessKey, SecretKey: config.Secret(w.server.SecretKey),

@@ -44,7 +44,7 @@ var Kind = storage.Kind{
 	Help: storage.Help{
 		Summary: "backups in Azure Blob Storage: --azblob-account, --azblob-auth and others",
 		Examples: `etcdha storage check azblob://container/prefix --azblob-account myaccount
-etcdha snapshot save --store 'azblob://container/prefix?account=myaccount&auth=managed'`,
+etcdha snapshot list --store 'azblob://container/prefix?account=myaccount&auth=managed'`,
 		Text: `Each flag can also be set in the URL or environment: for --azblob-tier, use tier=Cool or
 ETCDHA_AZBLOB_TIER. Credentials come from the variables used by az, azcopy and Azure's SDKs, such as
 AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_CLIENT_SECRET.

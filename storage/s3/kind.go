@@ -36,7 +36,7 @@ var Kind = storage.Kind{
 	Help: storage.Help{
 		Summary: "backups in a bucket: --s3-endpoint, --s3-region and others",
 		Examples: `etcdha storage check s3://bucket/prefix --s3-region eu-central-1
-etcdha snapshot save --store 's3://bucket/prefix?region=eu-central-1'
+etcdha snapshot save --store 's3://bucket/prefix?region=eu-central-1' --encrypt-to age1...
 etcdha snapshot list --store s3://bucket/prefix --s3-endpoint https://s3.example.com:9000`,
 		Text: `Each flag can also be set in the URL or environment: for --s3-region, use region=eu-central-1 or
 ETCDHA_S3_REGION. Credentials are found in the usual places: in AWS_ACCESS_KEY_ID and

@@ -38,6 +38,9 @@ etcdha snapshot verify latest --store /var/backups/etcd --identity key.txt`,
 Commands that read backups take --identity and --verify-key. Keep the private key in a safe
 place outside the cluster.
 
+A bucket takes unencrypted backups only with --encrypt-to none. So does a directory in which
+the cluster's newest backup is encrypted.
+
 Each flag can be set through an environment variable, such as ETCDHA_IDENTITY for
 --identity.`,
 			Flags: slices.Concat(option.WithoutSettings(new(option.Seal).KeyFlags()), new(option.Store).KeyFlags()),

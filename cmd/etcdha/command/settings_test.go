@@ -38,6 +38,23 @@ func TestEveryCommandIsWalked(t *testing.T) {
 	})
 }
 
+func TestEveryWriterIsSealed(t *testing.T) {
+	const script = "e2e/testdata/host/long/sealed.txtar"
+	content, err := os.ReadFile("../../../" + script)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	encrypts := func(f cli.Flag) bool { return f.Names()[0] == "encrypt-to" }
+	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
+		name := strings.Join(path, " ")
+		isRun := regexp.MustCompile(`(?m)^writes .* etcdha ` + name + ` `).Match(content)
+		if slices.ContainsFunc(c.Flags, encrypts) && !isRun {
+			t.Errorf("%s writes to a store: add it to %s", name, script)
+		}
+	})
+}
+
 // A new key of a cluster needs a decision: commands use it through option.Settings, or it is only for the daemon.
 func TestEveryKeyOfAClusterIsDecided(t *testing.T) {
 	forCommands := strings.Fields(`Name Endpoints Local CACert Cert Key InsecureTransport InsecureSkipVerify User Password Zones

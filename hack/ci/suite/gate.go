@@ -41,6 +41,7 @@ var gateLong = []string{
 	"TestACopyWithItsOwnNameIsNoSuccessor_long",
 	"TestMembership_long",
 	"TestChartRendersWhatTheCommandsPrint_long",
+	"TestChartRefusesTheSameBuckets_long",
 	"TestCronJobAlerts_long",
 }
 

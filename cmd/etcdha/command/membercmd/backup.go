@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // backupOptions configure the backups before and after a change.
@@ -46,9 +47,22 @@ func (o *backupOptions) flags() []cli.Flag {
 
 type backupFunc func(context.Context, etcdclient.Config) error
 
-func (o *backupOptions) check(c *cmdline.Call) error {
-	if o.noBackup && o.store.IsTyped(c) {
+// check refuses, before the first step, a store on the command line that would refuse the backup after the last step.
+func (o *backupOptions) check(ctx context.Context, c *cmdline.Call) error {
+	switch {
+	case !o.store.IsTyped(c):
+		return nil
+	case o.noBackup:
 		return fail.Usagef("--store and --no-backup contradict each other")
+	case o.seal.Encrypts() || o.seal.AllowsPlain():
+		return nil
+	case c.DryRun: // opening a store may create it
+		return option.CheckBuckets(c, &o.store, seal.Options{})
+	}
+
+	// Other errors are reported when the backup is due.
+	if err := o.open(ctx, c); errors.Is(err, snapshot.ErrUnencrypted) {
+		return err
 	}
 	return nil
 }
@@ -57,7 +71,7 @@ func (o *backupOptions) check(c *cmdline.Call) error {
 // It opens the stores and reads the keys right away, so that errors are reported before the plan is shown.
 func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFunc, error) {
 	if o.noBackup {
-		return nil, o.check(c)
+		return nil, o.check(ctx, c)
 	}
 	if len(o.store.URLs.Value()) == 0 {
 		return func(context.Context, etcdclient.Config) error {

@@ -103,7 +103,7 @@ const joinPause = 5 * time.Second
 const startPauses = 12
 
 func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
-	if err := o.backup.check(c); err != nil {
+	if err := o.backup.check(ctx, c); err != nil {
 		return err
 	}
 

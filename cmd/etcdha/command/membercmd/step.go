@@ -146,7 +146,7 @@ type memberChange struct {
 // run takes the steps that lead to the goal. With --dry-run, it only shows them.
 func (ch *memberChange) run(ctx context.Context) error {
 	if ch.backups != nil {
-		if err := ch.backups.check(ch.Call); err != nil {
+		if err := ch.backups.check(ctx, ch.Call); err != nil {
 			return err
 		}
 	}

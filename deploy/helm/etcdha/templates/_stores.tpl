@@ -62,7 +62,7 @@ Of (list values config spool unknown): the stores that the clusters use, as JSON
 
 {{/*
 Of the effective configuration: refuses a bucket that would refuse every backup of the pods. Helm cannot call daemon.PlainBuckets,
-as the commands do, so TestChartRefusesTheSameBuckets compares the two.
+as the commands do, so TestChartRefusesTheSameBuckets_long compares the two.
 */}}
 {{- define "etcdha.checkPlain" -}}
 {{- range $cluster := .clusters -}}
