@@ -230,7 +230,24 @@ func find(commands []*cli.Command, name string) *cli.Command {
 	return nil
 }
 
-// HideSecrets returns a copy of args, and overwrites the passwords in the original, which
+// secretURLFlags lists the flags whose whole value is a secret: anybody who knows such a URL can send alerts or pings.
+var secretURLFlags = []string{"webhook", "ping-url"}
+
+// secretOf returns the part of a flag's value that other users must not see, or "". That part ends the value.
+func secretOf(flag, value string) string {
+	if slices.Contains(secretURLFlags, flag) {
+		return value
+	}
+
+	for _, f := range option.ConnectionTable {
+		if f.Name == flag && f.Secret != nil {
+			return f.Secret(value)
+		}
+	}
+	return ""
+}
+
+// HideSecrets returns a copy of args, and overwrites the passwords and secret URLs in the original, which
 // ps shows to every user.
 func HideSecrets(args []string) []string {
 	kept := make([]string, len(args))
@@ -240,8 +257,7 @@ func HideSecrets(args []string) []string {
 
 	for i, arg := range kept {
 		name, value, inline := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		row := slices.IndexFunc(option.ConnectionTable, func(f option.ConnectionFlag) bool { return f.Name == name && f.Secret != nil })
-		if !strings.HasPrefix(arg, "-") || row < 0 {
+		if !strings.HasPrefix(arg, "-") {
 			continue
 		}
 
@@ -253,7 +269,7 @@ func HideSecrets(args []string) []string {
 			}
 			value = kept[at]
 		}
-		blank(args[at], len(args[at])-len(option.ConnectionTable[row].Secret(value)))
+		blank(args[at], len(args[at])-len(secretOf(name, value)))
 	}
 	return kept
 }

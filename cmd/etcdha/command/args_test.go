@@ -75,3 +75,22 @@ func TestUnknownCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretsLeaveTheProcessList(t *testing.T) {
+	for line, want := range map[string]string{
+		"init --webhook https://h/t --store s":    "init --webhook xxxxxxxxxxx --store s",
+		"init --webhook=https://h/t?a=b":          "init --webhook=xxxxxxxxxxxxxxx",
+		"--ping-url https://h/t init":             "--ping-url xxxxxxxxxxx init",
+		"init -ping-url=https://h/t":              "init -ping-url=xxxxxxxxxxx",
+		"init --webhook-template slack --webhook": "init --webhook-template slack --webhook",
+		"status --user root:pw --password=pw":     "status --user root:xx --password=xx",
+	} {
+		args := strings.Fields(strings.Clone(line)) // a literal is not writable
+		if kept := strings.Join(HideSecrets(args), " "); kept != line {
+			t.Errorf("the command gets %q, want %q", kept, line)
+		}
+		if got := strings.Join(args, " "); got != want {
+			t.Errorf("ps shows %q, want %q", got, want)
+		}
+	}
+}
