@@ -145,7 +145,7 @@ func (s *setup) printInstallation(ctx context.Context) error {
 	}
 
 	sent.IsQuiet = true // a change of members is planned work
-	return json.NewEncoder(s.Stdout).Encode(sent)
+	return json.NewEncoder(s.Private(s.Stdout)).Encode(sent)
 }
 
 // printUnfinished prints the work that other commands have left unfinished on this host and in the configured clusters.

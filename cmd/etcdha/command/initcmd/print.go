@@ -34,7 +34,8 @@ func (s *setup) printValues(f *config.File) error {
 	for line := range strings.Lines(string(textfile.Decode(content))) {
 		values += "  " + strings.TrimSuffix(line, "\n") + "\n"
 	}
-	if _, err := io.WriteString(console.DataWriter(s.Stdout), values+kept); err != nil {
+	// A configuration that was edited by hand may have passwords in it.
+	if _, err := io.WriteString(s.Private(console.DataWriter(s.Stdout)), values+kept); err != nil {
 		return err
 	}
 

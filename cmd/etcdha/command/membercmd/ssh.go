@@ -354,5 +354,5 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	}
 
 	local := provision.Local{Control: option.HostControl(c, membership.DefaultWait), Service: service}
-	return local.Serve(ctx, strings.Join(c.Args, ""), console.DataWriter(c.Stdout))
+	return local.Serve(ctx, strings.Join(c.Args, ""), c.Private(console.DataWriter(c.Stdout)))
 }

@@ -114,7 +114,7 @@ func warnOfLackedCAKey(c *cmdline.Call, files []snapshot.HostFile) {
 func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFile, id string) error {
 	for _, f := range files {
 		if f.Name == o.print {
-			_, err := console.Verbatim(c.Stdout).Write(f.Data)
+			_, err := c.Private(console.Verbatim(c.Stdout)).Write(f.Data)
 			return err
 		}
 	}

@@ -98,7 +98,7 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return err
 	}
 
-	out := console.DataWriter(c.Stdout)
+	out := c.Private(console.DataWriter(c.Stdout))
 	if o.keys != "" {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}

@@ -205,7 +205,7 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 	case console.IsTerminal(c.Stdout):
 		return fail.WithHint(fail.Usagef("refusing to write a snapshot to a terminal"), "redirect stdout to a file or a pipe")
 	default:
-		s.Out = console.DataWriter(c.Stdout)
+		s.Out = c.Private(console.DataWriter(c.Stdout))
 	}
 
 	if len(o.store.URLs.Value()) > 0 {
