@@ -47,7 +47,7 @@ type DefragProgress struct {
 // A member serves no requests while its db is rewritten. Defrag therefore returns an unsafe error ([fail.ErrUnsafe]) if
 // another member is unhealthy, or if the other members have no quorum. It makes an exception for a cluster with one
 // voter. It also makes an exception during a NOSPACE alarm, which already blocks writes and which defragmentation helps
-// to clear.
+// to clear. If a member's disk is on this host, Defrag also refuses unless that disk has room for the new db.
 //
 // etcd copies the whole db, even if that frees little space. When you retry after an error, set [DefragOptions.Free] to
 // skip the members that are done.
@@ -120,7 +120,7 @@ func (d *defrag) warn(text string) {
 	}
 }
 
-// begin observes the cluster, and warns of its learners.
+// begin observes the cluster, warns of its learners, and checks the disks that it can see.
 func (d *defrag) begin(ctx context.Context) (*Observation, error) {
 	o, err := d.observe(ctx)
 	if err != nil {
@@ -130,6 +130,12 @@ func (d *defrag) begin(ctx context.Context) (*Observation, error) {
 	for _, m := range o.Listed() {
 		if m.Learner {
 			d.warn(fmt.Sprintf("%s is a learner, and etcd cannot defragment learners", m.Label()))
+		}
+	}
+
+	for _, m := range o.filter(func(m *Member) bool { return d.wants(m) && o.isHealthy(m.ID) }) {
+		if err := d.checkRoom(ctx, m); err != nil {
+			return nil, err
 		}
 	}
 	return o, nil
@@ -210,9 +216,7 @@ func (d *defrag) next(o *Observation) *Member {
 	var next *Member
 	for _, m := range o.Listed() {
 		switch {
-		case m.Learner || d.done[m.ID]:
-		case len(d.options.Members) > 0 && !slices.Contains(d.options.Members, m.ID):
-		case m.Status != nil && m.Status.FreesLittle(d.options.Free):
+		case !d.wants(m):
 		case !o.isHealthy(m.ID):
 			d.warn(fmt.Sprintf("%s was not defragmented: it is not healthy (%s)", m.Label(), o.Health(m)))
 		case next == nil || next.ID == o.Leader:
@@ -220,6 +224,13 @@ func (d *defrag) next(o *Observation) *Member {
 		}
 	}
 	return next
+}
+
+// wants reports whether m remains to be defragmented.
+func (d *defrag) wants(m *Member) bool {
+	isSelected := len(d.options.Members) == 0 || slices.Contains(d.options.Members, m.ID)
+	isSkipped := m.Learner || m.Status != nil && m.Status.FreesLittle(d.options.Free)
+	return isSelected && !isSkipped && !d.done[m.ID]
 }
 
 // minFree is the smallest amount of unused space that is worth a defragmentation. Even a freshly defragmented db has a
@@ -241,6 +252,11 @@ func (d *defrag) defragMember(ctx context.Context, o *Observation, m *Member) er
 			d.wasLeader[m.ID] = true
 			return d.moveLeader(ctx, m, o.step(quorum.MoveLeader, next))
 		}
+	}
+
+	// Check again, because the disk may have filled up during the turns of the other members.
+	if err := d.checkRoom(ctx, m); err != nil {
+		return err
 	}
 
 	p := DefragProgress{Member: m.Label(), Leader: d.wasLeader[m.ID], Before: m.Status.DBSize}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -11,6 +12,11 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+const (
+	changeRoleHint = "membership changes require etcd's root role"
+	defragRoleHint = "defragmentation requires etcd's root role"
 )
 
 // Change implements [Changer]. It sends the request at most once, because etcd's client only retries requests that
@@ -24,7 +30,7 @@ func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) err
 		return err
 	}
 
-	return c.explain(ctx, endpoint, sendChange(ctx, conn, step), "membership changes require etcd's root role")
+	return c.explain(ctx, endpoint, sendChange(ctx, conn, step), changeRoleHint)
 }
 
 func sendChange(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) {
@@ -64,8 +70,25 @@ func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
 	}
 
 	_, err = pb.NewMaintenanceClient(conn).Defragment(ctx, &pb.DefragmentRequest{})
-	return c.explain(ctx, endpoint, err, "defragmentation requires etcd's root role")
+	return c.explain(ctx, endpoint, err, defragRoleHint)
 }
+
+// Commit implements [Changer]. etcd has no request for a commit, but it commits before it hashes the whole db. Unlike
+// a write, that request works during a NOSPACE alarm.
+func (c *EtcdClient) Commit(ctx context.Context, endpoint string) error {
+	conn, err := c.conn(endpoint)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	_, err = pb.NewMaintenanceClient(conn).Hash(ctx, &pb.HashRequest{})
+	return c.explain(ctx, endpoint, err, defragRoleHint)
+}
+
+// commitTimeout is long enough to hash a db of etcd's largest recommended size, 8 GiB, at 30 MiB a second.
+const commitTimeout = 5 * time.Minute
 
 // Disarm implements [Changer].
 func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) error {

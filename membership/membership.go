@@ -136,6 +136,9 @@ type Changer interface {
 	// Defragment rewrites the db of this member, which does not serve requests during that time.
 	Defragment(ctx context.Context, endpoint string) error
 
+	// Commit makes this member commit its db, which brings [Status.DBSizeInUse] up to date. It changes no data.
+	Commit(ctx context.Context, endpoint string) error
+
 	// Disarm ends an alarm.
 	Disarm(ctx context.Context, endpoint string, alarm Alarm) error
 }

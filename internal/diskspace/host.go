@@ -18,6 +18,9 @@ type host struct {
 	etcd    []etcdDisk
 	kubelet []Disk
 
+	// dataDirs has the path at which this process reaches the data directory of each member.
+	dataDirs map[datadir.Owner]string
+
 	// isEtcdHidden means that etcd may be running on this host, although its data was not found.
 	isEtcdHidden bool
 }
@@ -61,6 +64,15 @@ func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
 	return disks
 }
 
+// DataDirOf returns the data directory of a member, or "" if this process cannot see it on this host.
+func DataDirOf(member datadir.Owner) string {
+	dir := thisHost().dataDirs[member]
+	if _, err := os.Stat(dir); err != nil { // the etcd process may have exited since the search
+		return ""
+	}
+	return dir
+}
+
 // searchCacheTTL is how long the result of the search for etcd's disks is cached. Without the cache, the process that
 // writes the change log would repeat the search every second.
 const searchCacheTTL = 10 * time.Second
@@ -102,7 +114,7 @@ var (
 )
 
 func findHost(dataDirs []string) *host {
-	h := &host{kubelet: measureAll(kubeletDirs)}
+	h := &host{kubelet: measureAll(kubeletDirs), dataDirs: make(map[datadir.Owner]string)}
 	if len(h.kubelet) > 0 {
 		h.kubelet = append(h.kubelet, measureAll(imageDirs)...)
 	}
@@ -118,7 +130,9 @@ func findHost(dataDirs []string) *host {
 		wal, _ := setup.WALDir()
 		h.add(setup.DataDir(), setup.DataDir(), setup.Owner())
 		h.add(wal, wal, setup.Owner())
+		h.dataDirs[setup.Owner()] = setup.DataDir()
 	}
+	// The running processes come last, so that their directories replace old copies in dataDirs.
 	for _, files := range datadir.Running() {
 		h.addRunning(files)
 	}
@@ -141,6 +155,7 @@ func (h *host) addDataDir(dir string) {
 	}
 	owner, _ := datadir.In(dir).Owner()
 	h.add(dir, dir, owner)
+	h.dataDirs[owner] = dir
 }
 
 func (h *host) addRunning(files datadir.Files) {
@@ -153,9 +168,22 @@ func (h *host) addRunning(files datadir.Files) {
 	}
 
 	root := filepath.Join("/proc", strconv.Itoa(files.PID), "root")
-	for _, dir := range []string{filepath.Join(files.DB, "../../.."), files.WAL} {
+	dataDir := filepath.Join(files.DB, "../../..")
+	for _, dir := range []string{dataDir, files.WAL} {
 		h.add(dir, strings.TrimPrefix(dir, root), owner)
 	}
+
+	// Prefer the path without /proc in messages. It may lead elsewhere if etcd runs in a container.
+	if plain := strings.TrimPrefix(dataDir, root); isSameDir(plain, dataDir) {
+		dataDir = plain
+	}
+	h.dataDirs[owner] = dataDir
+}
+
+func isSameDir(a, b string) bool {
+	first, _ := os.Stat(a) // os.SameFile accepts nil
+	second, _ := os.Stat(b)
+	return os.SameFile(first, second)
 }
 
 // add records the disk of an etcd directory, if the directory exists. If permission is denied, add uses the nearest

@@ -222,8 +222,20 @@ func (o *Operator) Defragment(ctx context.Context, endpoint string) error {
 	if n.learner && n.listed {
 		return errLearner(endpoint)
 	}
-	n.db = n.inUse
+	n.db = n.inUse - n.compacted
 	o.cluster.log = append(o.cluster.log, "defragment "+n.name)
+	return nil
+}
+
+// Commit implements [membership.Changer].
+func (o *Operator) Commit(ctx context.Context, endpoint string) error {
+	n, unlock, err := o.enter(ctx, endpoint)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	n.inUse -= n.compacted
+	n.compacted = 0
 	return nil
 }
 

@@ -84,6 +84,7 @@ type node struct {
 
 	corrupt          bool
 	db, inUse, quota int64
+	compacted        int64 // the part of inUse that the next commit frees
 	latency          time.Duration
 	clockAhead       *time.Duration
 	answersAs        *node // its client URLs lead to this node, as through a tunnel

@@ -51,6 +51,7 @@ func New(t testing.TB, description string) *Cluster {
 //	id                its member id, in hexadecimal
 //	peer, client      its URLs, separated by commas
 //	db, inuse, quota  sizes
+//	compacted         the part of inuse that the next commit frees
 //	latency, clock    durations; clock is how far its clock is ahead
 //	behind            the number of entries by which it lags
 //	flag              a flag of its etcd; may be repeated
@@ -226,6 +227,8 @@ func (n *node) set(key, value string) error {
 		return parseSize(value, &n.db)
 	case "inuse":
 		return parseSize(value, &n.inUse)
+	case "compacted":
+		return parseSize(value, &n.compacted)
 	case "quota":
 		return parseSize(value, &n.quota)
 	case "flag":

@@ -41,7 +41,8 @@ func defragCommand() *cli.Command {
 etcdha member defrag --min-free 30%`,
 		Description: `A member serves no requests while its db is rewritten. This takes about as long as writing
 the db to disk. A member is defragmented only if all other members are healthy. The leader
-transfers leadership before it is defragmented. etcd does not defragment learners.`,
+transfers leadership before it is defragmented. etcd does not defragment learners. If a
+member's disk is on this host, it must have room for a copy of the data in use.`,
 		Flags:  slices.Concat([]cli.Flag{minFree, o.members.ZoneFlag()}, o.members.Etcd.Flags(), []cli.Flag{cmdline.DryRunFlag()}),
 		Action: cmdline.Action(defrag, o),
 	}
