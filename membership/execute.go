@@ -148,20 +148,22 @@ func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 // run holds the state of one call to Run.
 type run struct {
 	Executor
-	goal           Goal
-	last           *Observation
-	reported       []Step // the remaining steps of the plan that was last shown to the user
-	changed        bool   // the latest plan differs from the reported plan
-	approved       map[quorum.ID]bool
-	notes          []string // notes on the goal, shown until the first step is done
-	lock           Lock     // nil if an alarm prevents locking
-	joinWait       *joinWait
-	attempt        attempt
-	refused        attempt                // the step that is currently refused, and since when
-	cluster        uint64                 // id of the cluster that was observed first, or 0
-	removed        map[quorum.ID][]string // endpoints of the members that this run has removed
-	comparison     *hashComparison        // result of the last hash comparison during a CORRUPT alarm
-	pendingRestart *pendingRestart        // nil unless a member must restart before the next step
+	goal       Goal
+	last       *Observation
+	reported   []Step // the remaining steps of the plan that was last shown to the user
+	changed    bool   // the latest plan differs from the reported plan
+	approved   map[quorum.ID]bool
+	notes      []string // notes on the goal, shown until the first step is done
+	lock       Lock     // nil if an alarm prevents locking
+	joinWait   *joinWait
+	attempt    attempt
+	refused    attempt                // the step that is currently refused, and since when
+	cluster    uint64                 // id of the cluster that was observed first, or 0
+	removed    map[quorum.ID][]string // endpoints of the members that this run has removed
+	comparison *hashComparison        // result of the last hash comparison during a CORRUPT alarm
+
+	updates        []UpdateRecord // as last read from etcd, or written by this run
+	hasReadUpdates bool
 
 	announced  attempt // the last step that this run wrote into the lock's value, for others to see
 	withdrawal withdrawal
@@ -307,7 +309,9 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 	}
 
 	plan := MakePlan(o, steps)
-	r.awaitRestart(ctx, plan)
+	if err := r.awaitRestarts(ctx, plan); err != nil {
+		return nil, err
+	}
 	if isFirst := r.reported == nil; isFirst {
 		r.notes = append(r.notes, o.rejoinWarnings(plan)...)
 	}

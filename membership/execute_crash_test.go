@@ -99,6 +99,10 @@ func (d drama) play(t *testing.T, dies int) (calls int) {
 		op := newOperator(c, m)
 		op.OnStep = restarts(c)
 		_, err := op.Run(ctx, d.goal)
+		if hazard, ok := errors.AsType[*membership.Hazard](err); ok && m == second {
+			c.Start(hazard.Member.String()) // the first run was killed between an update and its restart
+			_, err = op.Run(ctx, d.goal)
+		}
 		kill()
 		if m == second && errors.Is(err, membership.ErrNotFound) {
 			err = nil // the first run had removed it

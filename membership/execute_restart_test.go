@@ -33,7 +33,7 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 		op := newOperator(c, c)
 		_, err := op.Run(t.Context(), reach(t, target))
 		if !errors.Is(err, fail.ErrUnsafe) || !strings.HasSuffix(err.Error(),
-			": "+name+" has new peer URLs, but does not appear to have restarted") {
+			": "+name+" has new peer URLs, but does not appear to have restarted with them") {
 			t.Fatalf("after the update of %s: error %v", name, err)
 		}
 		if hint := fail.Hint(err); !strings.HasPrefix(hint,

@@ -38,6 +38,15 @@ func (r *run) take(ctx context.Context, p Planned) error {
 		r.Reporter.Doing(p)
 	}
 
+	if p.restart {
+		if err := r.recordUpdate(ctx, p.Step); err != nil {
+			return r.waitToRetry(ctx, err)
+		}
+		if r.lock != nil && r.lock.Held(changeTimeout) != nil { // the record may have taken long
+			return nil
+		}
+	}
+
 	changeErr := r.change(ctx, p.Step)
 	o, seen, err := r.waitForEffect(ctx, p.Step, changeErr)
 	switch {
@@ -122,10 +131,6 @@ func (r *run) finish(ctx context.Context, p Planned, o *Observation) error {
 	r.attempt = attempt{}
 	r.readmitRemoved(ctx, p.Step)
 	r.reportDone(p, o)
-
-	if p.restart {
-		r.pendingRestart = &pendingRestart{p.Step, r.startTime(ctx, p.Step.ID)}
-	}
 
 	return r.sendEvent(ctx, newEvent(string(p.Step.Kind), p.Step, o))
 }

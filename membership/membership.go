@@ -166,6 +166,7 @@ type Client interface {
 	Reader
 	Changer
 	Locker
+	UpdateRecorder
 }
 
 // Errors that a [Client] returns.

@@ -139,6 +139,43 @@ func (o *Observation) rejoinProblems(m *Member, nextFlags []string) (found []Fin
 		found = append(found, o.badPeerCertificate(m))
 	}
 
+	switch {
+	case fitPeerURLs(nextFlags, m.PeerURLs):
+		// The flags for the next start make the member listen at its peer URLs, so there is no problem to report.
+	case m.movedTo != "":
+		found = append(found, movedFinding(o, m))
+	case o.hasClosedPort(m):
+		found = append(found, o.closedPortFinding(m))
+	}
+
+	return found
+}
+
+// fitPeerURLs reports whether an etcd with these flags advertises the peer URLs, and listens at one of them.
+func fitPeerURLs(flags, peerURLs []string) bool {
+	return shareURL(etcdflags.Values(flags, "listen-peer-urls"), listenURLsFor(peerURLs)) &&
+		sameURLs(etcdflags.Values(flags, "initial-advertise-peer-urls"), peerURLs)
+}
+
+// listenURLsFor returns the values of listen-peer-urls with which etcd accepts connections at one of these peer URLs.
+func listenURLsFor(peerURLs []string) []string {
+	return slices.Concat(peerURLs, urlsAt(peerURLs, "0.0.0.0"), urlsAt(peerURLs, "::"))
+}
+
+// acceptsPeers reports whether this host has connected to a peer URL of m, and has seen no certificate for other hosts.
+func (m *Member) acceptsPeers() bool {
+	isValidFor := func(host string) bool {
+		return m.peer.certificate == nil || m.peer.certificate.VerifyHostname(host) == nil
+	}
+	return m.peer.isOpen && slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), isValidFor)
+}
+
+// hasClosedPort reports whether m looks healthy, but is known not to listen at its peer URLs.
+func (o *Observation) hasClosedPort(m *Member) bool {
+	if m.Status == nil || !o.isHealthy(m.ID) {
+		return false
+	}
+
 	// A peer port may look closed only because the members use a network that this host cannot reach. So report a closed
 	// port only with further evidence, such as another member whose peer port is open.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
@@ -146,24 +183,15 @@ func (o *Observation) rejoinProblems(m *Member, nextFlags []string) (found []Fin
 	isConfirmed := hasOtherPort || m.peer.lacksTLS || o.has(func(other *Member) bool { return other.peer.isOpen })
 
 	needsTLS := len(listens) == 1 && usesTLS(listens) && !usesTLS(m.PeerURLs)
-	isClosed := m.peer.isClosed && isConfirmed || needsTLS
+	return m.peer.isClosed && isConfirmed || needsTLS
+}
 
-	validListenURLs := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
-	switch {
-	case shareURL(etcdflags.Values(nextFlags, "listen-peer-urls"), validListenURLs) &&
-		sameURLs(etcdflags.Values(nextFlags, "initial-advertise-peer-urls"), m.PeerURLs):
-		// The flags for the next start make the member listen at its peer URLs, so there is no problem to report.
-	case m.movedTo != "":
-		found = append(found, movedFinding(o, m))
-	case isClosed && o.isHealthy(m.ID):
-		found = append(found, Finding{Severity: Warning, Code: finding.PeerURLClosed, Member: m.Label(),
-			Text: fmt.Sprintf("%s does not listen at its peer URL %s: no member can connect to it again",
-				m.Label(), strings.Join(m.PeerURLs, ",")),
-			Remedy: fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
-				o.commands.Set(m.Label(), peerSettings(m.PeerURLs)...), advice.Update(m.Label(), advice.AnyURL), outOfReach)})
-	}
-
-	return found
+func (o *Observation) closedPortFinding(m *Member) Finding {
+	return Finding{Severity: Warning, Code: finding.PeerURLClosed, Member: m.Label(),
+		Text: fmt.Sprintf("%s does not listen at its peer URL %s: no member can connect to it again",
+			m.Label(), strings.Join(m.PeerURLs, ",")),
+		Remedy: fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
+			o.commands.Set(m.Label(), peerSettings(m.PeerURLs)...), advice.Update(m.Label(), advice.AnyURL), outOfReach)}
 }
 
 // badPeerCertificate returns the finding for a member whose peer certificate has a fault.

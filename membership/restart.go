@@ -195,9 +195,7 @@ func (r *restart) prepareStop(ctx context.Context) error {
 
 // clearCaches makes the next observation read the member's settings and test its peer port again.
 func (r *restart) clearCaches() {
-	if client, ok := r.Client.(interface{ clearCaches() }); ok {
-		client.clearCaches()
-	}
+	r.forgetSettings()
 	if r.last != nil && r.last.member(r.options.Member) != nil {
 		r.last.member(r.options.Member).peer = peerPort{}
 	}

@@ -42,6 +42,7 @@ type Cluster struct {
 	committed uint64
 	revision  int64
 	alarms    []membership.Alarm
+	updates   []membership.UpdateRecord
 	held      *lock
 	changes   int
 	later     []event
