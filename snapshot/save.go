@@ -120,6 +120,9 @@ type Saved struct {
 	Size   int64    // bytes of the snapshot, digest trailer included
 	Checks Checks
 	Report *dbfile.Report
+
+	// OldFile is the earlier content of SaveOptions.File, or nil if Save did not have to keep it.
+	OldFile *OldFile
 }
 
 // Stored is the result of a save in one store.
@@ -133,6 +136,9 @@ type Stored struct {
 
 // Save takes a snapshot from a member and verifies it. Only then does it rename the file and write the manifests. If
 // Save fails, an existing file is unchanged, and no incomplete backup is listed.
+//
+// If File has a snapshot with a higher revision than the new one, or a db whose revision cannot be read, that file is kept under
+// another name; see [Saved.OldFile].
 //
 // The destinations (each store, File and Out) fail independently. After a partial failure, Save returns both the error
 // and a Saved that lists the successes. If all destinations fail, the Saved is nil. A store also fails if it takes no
@@ -168,7 +174,7 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 		return nil, err
 	}
 
-	fileErr := errors.Join(s.commitFile(), s.writeOut(ctx))
+	fileErr := errors.Join(s.commitFile(ctx), s.writeOut(ctx))
 	if s.Waiting != nil {
 		defer s.Waiting(s.uploadState)()
 	}
@@ -213,6 +219,7 @@ type save struct {
 	spool   *Spool           // a temporary file, or a second handle on the output file
 	id      string
 	targets []*target
+	oldFile *OldFile
 
 	received *streamSummary
 	checksum *xxhash.Digest // see startChecksum
@@ -338,19 +345,18 @@ func (s *save) compareLive(ctx context.Context) {
 }
 
 // commitFile gives the output file, if any, its final name. Uploads that are still running can continue to read the spool.
-func (s *save) commitFile() error {
+func (s *save) commitFile(ctx context.Context) error {
 	if s.file == nil {
 		return nil
 	}
 
-	commit := s.file.Commit
-	if s.NoClobber {
-		commit = s.file.CommitNew
-	}
-
 	err := s.spool.waitFlushed()
-	if err == nil {
-		err = commit()
+	switch {
+	case err != nil:
+	case s.NoClobber:
+		err = s.file.CommitNew()
+	default:
+		err = s.replaceFile(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
@@ -385,6 +391,7 @@ func (s *save) writeOut(ctx context.Context) error {
 // result returns the outcome of the save, and the errors of the destinations that failed.
 func (s *save) result(fileErr error) (*Saved, error) {
 	out := &Saved{File: (s.file != nil || s.Out != nil) && fileErr == nil, Size: s.received.size, Checks: s.verified.Checks, Report: s.verified.Report}
+	out.OldFile = s.oldFile
 	kept := out.File
 	for _, t := range s.targets {
 		out.Stores = append(out.Stores, t.Stored)

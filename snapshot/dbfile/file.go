@@ -130,6 +130,11 @@ func Open(r io.ReaderAt, size int64) (*File, error) {
 	return f, nil
 }
 
+// HasMetaPage reports whether the first size bytes of r have a valid meta page. If so, they are a db, even if [Open] refuses them.
+func HasMetaPage(r io.ReaderAt, size int64) bool {
+	return (&File{r: r, dbSize: size}).readMetas() == nil
+}
+
 // readMetas reads both meta pages, and sets f.meta to the newest valid page.
 func (f *File) readMetas() error {
 	f.metas[0], f.metaErr[0] = f.readMeta(0, 0)

@@ -20,6 +20,7 @@ type saveResult struct {
 	ID         string          `json:"id,omitempty"`
 	Stores     []string        `json:"stores"` // the stores that received the backup
 	File       string          `json:"file,omitempty"`
+	OldFile    string          `json:"oldFile,omitempty"` // where the earlier content of File was kept
 	Revision   int64           `json:"revision,omitempty"`
 	TotalKeys  *int64          `json:"totalKeys,omitempty"`
 	Size       int64           `json:"size,omitempty"` // bytes before compression
@@ -67,6 +68,9 @@ func (r *saveResult) add(saved *snapshot.Saved, file string) {
 	r.Checks = saved.Checks
 	if saved.File {
 		r.File = file
+	}
+	if saved.OldFile != nil {
+		r.OldFile = saved.OldFile.Path
 	}
 
 	for _, stored := range saved.Stores {

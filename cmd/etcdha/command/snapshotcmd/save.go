@@ -67,11 +67,13 @@ etcdha snapshot save --store /var/backups/etcd
 etcdha snapshot save --store s3://bucket/prefix --recipients-file recipients.txt`,
 		ArgsUsage: "[FILE]",
 		Description: `FILE gets the same bytes that etcdctl would write. It is replaced atomically after the
-snapshot is verified. --store adds a backup to a store: compressed, with a manifest, and
-encrypted if --encrypt-to is given, which a bucket requires. The snapshot is read once and
-written to FILE and every store; a failure of one store does not affect the others. With -
-as FILE, the snapshot goes to stdout after it is verified; if verification fails, nothing
-is written.`,
+snapshot is verified. If the old FILE has a higher revision N, it is kept as FILE.revN.
+With - as FILE, the snapshot goes to stdout after it is verified; if verification fails,
+nothing is written.
+
+--store adds a backup to a store: compressed, with a manifest, and encrypted if --encrypt-to
+is given, which a bucket requires. The snapshot is read once and written to FILE and every
+store; a failure of one store does not affect the others.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
@@ -173,6 +175,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 }
 
 func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) error {
+	warnOfOldFile(c, saved)
 	for i, stored := range saved.Stores {
 		// Assume that the user sees stdout only if it is a terminal. Cron jobs usually discard stdout.
 		isShown := c.Bars && console.IsTerminal(c.Stdout)
@@ -192,6 +195,20 @@ func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snap
 	printSaved(w, c.Args, s, saved)
 	printAfterSave(w, c, o, s, saved, urls)
 	return nil
+}
+
+// warnOfOldFile names the snapshot that was kept beside FILE, if any. It uses the log, because cron jobs usually discard stdout.
+func warnOfOldFile(c *cmdline.Call, saved *snapshot.Saved) {
+	switch old := saved.OldFile; {
+	case old == nil:
+	case old.Err != nil:
+		c.Log.Warn("kept the old file as "+text.Line(old.Path)+", because its revision cannot be read", "error", old.Err,
+			"hint", "if the cluster has all its data, delete that file")
+	default:
+		c.Log.Warn(fmt.Sprintf("kept the old snapshot as %s: it has revision %d, but the new one has only revision %d",
+			text.Line(old.Path), old.Revision, saved.Report.CurrentRevision()),
+			"hint", "if the cluster has lost its data, restore that file; otherwise delete it")
+	}
 }
 
 // chooseTarget sets the output file or stdout, and the options for compression and encryption.
