@@ -65,7 +65,8 @@ defaults:
     monthly: 12
     yearly: 2
     within: 2d                                # weeks, days and hours
-    # moments: 7d                             # with capture: every moment of this long can be restored
+    # moments: 7d                             # with capture: how far back every moment can be restored (default: 3d)
+    # allBefore: "2027-01-08T12:00:00Z"       # nothing from before this time is deleted
     lineages: 104w                            # then the backups from before a restore expire
     timeZone: Europe/Berlin                   # time zone in which days begin
   extendLocks: false                          # true: prune renews the locks of the backups that it keeps

@@ -15,7 +15,8 @@ import (
 func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*PrunePlan, error) {
 	own := *c
 	own.Lineage = b.Cluster.Lineage
-	p, err := own.planPrune(ctx, &PrunePlan{Lineage: own.Lineage}, retention.Policy{Last: 1, Location: time.UTC}, now)
+	least := retention.Policy{Last: 1, NoMoments: true, Location: time.UTC}
+	p, err := own.planPrune(ctx, &PrunePlan{Lineage: own.Lineage}, least, now)
 	if err != nil {
 		return nil, err
 	}

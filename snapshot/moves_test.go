@@ -204,6 +204,7 @@ func TestTheLastBackupBeforeAMoveHoldsNoChanges(t *testing.T) {
 		must.Do(log.Append(t.Context(), must.Get(log.Index(t.Context())).End, &changelog.Segment{Header: h}, seal.Options{}, nil))
 	}
 	catalog, policy := &snapshot.Catalog{Store: store, Cluster: "prod"}, lastOne
+	policy.SetMoments(0)
 	for _, policy.Last = range []int{1, 2} {
 		got := must.Get(catalog.PlanPrune(t.Context(), policy, inJanuary(10))).Changes
 		afterAMonth := must.Get(catalog.PlanPrune(t.Context(), policy, inJanuary(40))).Changes

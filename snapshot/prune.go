@@ -119,7 +119,7 @@ func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.
 	p.catalog = c
 
 	if c.Lineage == "" && policy.Lineages > 0 && policy.Check() == nil {
-		p.expireLineages(ctx, backups, policy.Lineages, now)
+		p.expireLineages(ctx, backups, policy, now)
 	}
 	return p, nil
 }
@@ -290,7 +290,9 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		p.Decisions = append(p.Decisions, PruneDecision{Backup: byID[d.ID], Keep: d.Keep, Reasons: d.Reasons})
 	}
 
-	if len(needed) > 0 {
+	// A change log can be shortened only from its start, so it stays whole while it has changes that must be kept.
+	hasEarlyChanges := len(index.Spans) > 0 && index.Spans[0].Since.Before(policy.AllBefore)
+	if len(needed) > 0 && !hasEarlyChanges {
 		kept, err := log.FirstLocked(ctx, index, slices.Min(needed))
 		if err != nil {
 			return err

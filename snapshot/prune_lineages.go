@@ -17,11 +17,16 @@ import (
 
 // expireLineages adds the removal of expired lineages to the plan; see [retention.Policy.Lineages]. If a lineage cannot
 // be evaluated, it is kept, and the remaining lineages are still processed.
-func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time.Duration, now time.Time) {
+func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, policy retention.Policy, now time.Time) {
 	for i := range p.Others {
 		other := &p.Others[i]
 		own := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.Cluster.Lineage != other.Lineage })
-		changes, err := p.checkExpired(ctx, *other, own[len(own)-1], keep)
+		if own[0].Started.Before(policy.AllBefore) {
+			other.Reason = "it has backups that are " + retention.AllBefore
+			continue
+		}
+
+		changes, err := p.checkExpired(ctx, *other, own[len(own)-1], policy.Lineages)
 		if err == nil {
 			err = p.expire(ctx, other, own, changes, now)
 		}

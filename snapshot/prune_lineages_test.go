@@ -64,6 +64,8 @@ func TestEarlierLineagesExpire(t *testing.T) {
 	}{
 		"expired":              {func(*restored) {}, ""},
 		"no rule":              {func(r *restored) { r.policy.Lineages = 0 }, wholeLineage},
+		"before allBefore":     {func(r *restored) { r.policy.AllBefore = r.backups[1].Started }, wholeLineage},
+		"after allBefore":      {func(r *restored) { r.policy.AllBefore = r.backups[0].Started }, ""},
 		"no other rule":        {func(r *restored) { r.policy.Last = 0 }, wholeLineage},
 		"old only from today":  {func(r *restored) { r.policy.Lineages = 20 * 24 * time.Hour }, wholeLineage},
 		"a lineage is named":   {func(r *restored) { r.catalog.Lineage = r.successor.Cluster.Lineage }, wholeLineage},

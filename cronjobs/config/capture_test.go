@@ -27,3 +27,29 @@ clusters: [{name: production, endpoints: ["https://10.0.0.11:2379"]%s}]
 		}
 	}
 }
+
+func TestMomentsHaveADefaultThatZeroTurnsOff(t *testing.T) {
+	const yaml = `stores: {a: {url: "s3://backups/a", %s}}
+defaults: {keep: {last: 1, %s}, jobs: {prune: {schedule: "@daily"}}}
+clusters: [{name: production, endpoints: ["https://10.0.0.11:2379"], stores: [a], %s}]
+`
+	for _, test := range []struct {
+		store, defaults, cluster string
+		want                     time.Duration
+	}{
+		{want: 72 * time.Hour},
+		{defaults: "moments: 0", want: 0},
+		{defaults: "moments: 7d", cluster: "keep: {moments: 0d}", want: 0},
+		{defaults: "moments: 0", cluster: "keep: {moments: 1h}", want: time.Hour},
+		{defaults: "moments: 0", store: "keep: {last: 3}", want: 72 * time.Hour},
+		{defaults: "moments: 7d", store: "keep: {last: 3, moments: 0}", want: 0},
+	} {
+		file, err := config.ReadData("config.yaml", fmt.Appendf(nil, yaml, test.store, test.defaults, test.cluster), world)
+		if err != nil {
+			t.Fatalf("%+v: %v", test, err)
+		}
+		if got := file.Clusters[0].KeepIn("a").MomentsPeriod(); got != test.want {
+			t.Errorf("%+v: got %s", test, got)
+		}
+	}
+}

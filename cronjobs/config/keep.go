@@ -28,25 +28,46 @@ func keepShape(p *retention.Policy) *shape {
 	return &shape{"keep", []key{
 		number("last", &p.Last), number("hourly", &p.Hourly), number("daily", &p.Daily),
 		number("weekly", &p.Weekly), number("monthly", &p.Monthly), number("yearly", &p.Yearly),
-		keepDuration("within", &p.Within), keepDuration("moments", &p.Moments), keepDuration("lineages", &p.Lineages),
-		zone("timeZone", &p.Location),
+		keepDuration("within", &p.Within), keepMoments(p), keepDuration("lineages", &p.Lineages),
+		scalar("allBefore", aText, &p.AllBefore, parseKeepTime), zone("timeZone", &p.Location),
 	}}
 }
 
 func keepDuration(name string, field *time.Duration) key {
-	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
-		d, err := retention.ParseDuration(v.text)
-		if err != nil {
-			r.reject(v, "invalid duration "+strconv.Quote(v.raw),
-				"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported")
+	return scalar(name, aText, field, parseKeepDuration)
+}
+
+// keepMoments defines the key "moments". Unlike a missing key, a period of zero turns the rule off.
+func keepMoments(p *retention.Policy) key {
+	return scalar("moments", aText, &p.Moments, func(r *reader, v value) (time.Duration, bool) {
+		d, ok := parseKeepDuration(r, v)
+		if ok {
+			p.SetMoments(d)
 		}
-		return d, err == nil
+		return d, ok
 	})
+}
+
+func parseKeepDuration(r *reader, v value) (time.Duration, bool) {
+	d, err := retention.ParseDuration(v.text)
+	if err != nil {
+		r.reject(v, "invalid duration "+strconv.Quote(v.raw),
+			"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported")
+	}
+	return d, err == nil
+}
+
+func parseKeepTime(r *reader, v value) (time.Time, bool) {
+	t, err := time.Parse(time.RFC3339, v.text)
+	if err != nil {
+		r.reject(v, "invalid time "+strconv.Quote(v.raw), "write a date and a time with its zone, as in 2027-01-08T12:00:00Z")
+	}
+	return t.UTC(), err == nil
 }
 
 // keepIsUnknown reports whether a retention rule of p comes from an unresolved variable.
 func (r *reader) keepIsUnknown(p *retention.Policy) bool {
-	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments},
+	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments, &p.AllBefore},
 		func(rule any) bool { return r.valueOf(rule).unknown() })
 }
 

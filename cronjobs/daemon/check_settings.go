@@ -75,10 +75,8 @@ func (t *Checked) addRefusals(refused []error) {
 
 // checkCapture reports which stores receive the captured changes, and warns about inconsistent settings.
 func (t *Checked) checkCapture(c config.Cluster) {
-	keepsMoments := func(store string) bool { return c.KeepIn(store).Moments > 0 }
-
 	if len(c.Capture) == 0 {
-		if slices.ContainsFunc(c.Stores, func(s config.Store) bool { return keepsMoments(s.Name) }) {
+		if slices.ContainsFunc(c.Stores, func(s config.Store) bool { return c.KeepIn(s.Name).Moments > 0 }) {
 			t.warn("capture", "keep.moments is set, but capture is off: every backup in the keep.moments period is kept, "+
 				"but the changes between backups are not recorded")
 		}
@@ -87,12 +85,8 @@ func (t *Checked) checkCapture(c config.Cluster) {
 
 	t.add("capture", "the active daemon saves every etcd change in "+strings.Join(c.Capture, ", ")+
 		"; --once and CronJobs do not capture changes", nil)
-	switch {
-	case !c.Has(jobname.Prune):
+	if !c.Has(jobname.Prune) {
 		t.warn("capture", "the prune job has no schedule: captured changes are never removed")
-	case !slices.ContainsFunc(c.Capture, keepsMoments): // it is enough if one store sets keep.moments
-		t.warn("capture", "keep.moments is not set for %s: prune keeps only the changes captured since the second-newest backup",
-			strings.Join(c.Capture, ", "))
 	}
 }
 

@@ -6,12 +6,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -157,6 +159,37 @@ func TestEachStoreKeepsItsRetention(t *testing.T) {
 		if got.String() != test.want {
 			t.Errorf("%+v became %s", test, &got)
 		}
+	}
+}
+
+func TestNewStoreKeepsWhatAnyOldStoreKept(t *testing.T) {
+	const early, late = "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z"
+	h := newOldHost(t)
+	for _, test := range []struct {
+		main, far string
+		moments   time.Duration
+		allBefore string
+	}{
+		{"moments: 0, allBefore: " + early, "allBefore: " + late, retention.DefaultMoments, late},
+		{"moments: 1d, allBefore: " + late, "allBefore: " + early, retention.DefaultMoments, late},
+		{"moments: 1w, allBefore: " + early, "daily: 1", 7 * 24 * time.Hour, early},
+		{"moments: 0", "moments: 0, allBefore: " + early, 0, early},
+	} {
+		m, err := h.seal(t,
+			`main: {url: "s3://main`, `main: {keep: {last: 1, `+test.main+`}, url: "s3://lost`,
+			`"s3://far?ca-file=ca", accessKey: *id, secretKeyFile: secretKey`, "/srv/far, keep: {last: 1, "+test.far+"}")
+		expect.NoError(t, err)
+
+		in, err := open(m, &h.recovery)
+		expect.NoError(t, err)
+		_, err = in.Fit(newHost)
+		expect.NoError(t, err)
+		_, f, err := in.Config()
+		expect.NoError(t, err)
+
+		keep := f.Clusters[0].KeepIn("new")
+		expect.Equal(t, "moments of "+test.main, keep.MomentsPeriod(), test.moments)
+		expect.Equal(t, "allBefore of "+test.main, keep.AllBefore.Format(time.RFC3339), test.allBefore)
 	}
 }
 

@@ -3,6 +3,7 @@ package installation
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -41,13 +42,31 @@ func (in *Installation) widestKeep(names []*yaml.Node) *yaml.Node {
 	if slices.ContainsFunc(sections, func(section *yaml.Node) bool { return amountOf(get(section, "lineages")) == 0 }) {
 		remove(widest, "lineages")
 	}
+	widenMoments(widest, sections)
 	return widest
 }
 
-// amountOf returns the count or duration of a retention rule as an integer, or 0 if the value is neither.
+// widenMoments raises the "moments" rule of widest to the default, if one of the sections relies on that default.
+func widenMoments(widest *yaml.Node, sections []*yaml.Node) {
+	usesDefault := slices.ContainsFunc(sections, func(section *yaml.Node) bool { return textOf(get(section, "moments")) == "" })
+	period := time.Duration(amountOf(get(widest, "moments")))
+
+	switch {
+	case !usesDefault, period >= retention.DefaultMoments:
+	case period == 0:
+		remove(widest, "moments")
+	default: // the rule stays explicit, because the default keeps no backups without captured changes
+		set(widest, "moments", scalar(retention.FormatDuration(retention.DefaultMoments)))
+	}
+}
+
+// amountOf returns the count, duration or time of a retention rule as an integer, or 0 for any other value.
 func amountOf(value *yaml.Node) int64 {
 	if n, err := strconv.ParseInt(textOf(value), 10, 64); err == nil {
 		return n
+	}
+	if t, err := time.Parse(time.RFC3339, textOf(value)); err == nil {
+		return t.Unix()
 	}
 	d, _ := retention.ParseDuration(textOf(value))
 	return int64(d)

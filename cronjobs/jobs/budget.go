@@ -117,7 +117,7 @@ func (e *examination) replayBases(all, chosen []*snapshot.Backup) (bases []*snap
 		}
 
 		if since[lineage].IsZero() {
-			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.store.name).Moments)
+			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.store.name).MomentsPeriod())
 		}
 		bases = append(bases, b)
 		needsOlder[lineage] = !b.Started.Before(since[lineage])

@@ -82,7 +82,7 @@ func openCapturedBefore(t *testing.T, store, keys []string) {
 	}
 	serveWholeLog(t, backups[0].ID, source)
 
-	e2etest.MustEtcdha(t, e2etest.With([]string{"snapshot", "prune", "--keep-last=1", "--apply"}, store...)...)
+	e2etest.MustEtcdha(t, e2etest.With([]string{"snapshot", "prune", "--keep-last=1", "--keep-moments=0", "--apply"}, store...)...)
 	expectHistory(t, store, 20) // the compaction before the second backup
 	if got, want := restoredHash(t, "now", source), capturedMoments[len(capturedMoments)-1].hashKV; got != want {
 		t.Errorf("after a prune, the newest moment is %+v, and the cluster had %+v", got, want)

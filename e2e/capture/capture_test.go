@@ -278,7 +278,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	}
 }
 
-// TestPruneKeepsThePromisedMoments_long prunes with and without a promise.
+// TestPruneKeepsThePromisedMoments_long prunes with the default period of moments, and with none.
 func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
@@ -295,7 +295,7 @@ func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 	c.Stop()
 	ids := e2etest.BackupIDs(t, c.Store)
 
-	out := e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "prune", "--keep-moments=7d", "--apply")...)
+	out := e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...)
 	if left := e2etest.BackupIDs(t, c.Store); fmt.Sprint(left) != fmt.Sprint([]string{ids[0], ids[3]}) || strings.Contains(out, "changes of revisions") {
 		t.Errorf("of %v, %v are left\n%s", ids, left, out)
 	}
@@ -305,7 +305,8 @@ func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 		}
 	}
 
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...), "removed  changes of revisions 2 to ")
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "prune", "--keep-last=1", "--keep-moments=0", "--apply")...),
+		"removed  changes of revisions 2 to ")
 	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(revisions[1])})
 	c.Start()
 	c.PutStored("/a", "the log goes on")

@@ -208,7 +208,7 @@ func TestAPruneKeepsLockedChanges_long(t *testing.T) {
 	s.Stop()
 
 	before := s.keys("/log/")
-	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...)
+	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "prune", "--keep-last=1", "--keep-moments=0", "--apply")...)
 	if after := s.keys("/log/"); slices.Contains(after, before[0]) || !slices.Contains(after, before[unlocked]) {
 		t.Errorf("of %q, %q are left", before, after)
 	}

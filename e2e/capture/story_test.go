@@ -203,7 +203,7 @@ func (s *story) trySave() { s.try(e2etest.With([]string{"snapshot", "save"}, s.S
 
 func (s *story) prune() {
 	s.trySave()
-	s.try("snapshot", "prune", "--keep-last=1", "--apply")
+	s.try("snapshot", "prune", "--keep-last=1", "--keep-moments=0", "--apply")
 }
 
 // loseManifests takes a backup while the store does not return the newest manifest.

@@ -30,7 +30,7 @@ func (s *site) changeMembers() {
 		for range settleNights {
 			s.expectQuiet(s.capturedNight(), warnings)
 		}
-		if now := s.backups(); now > backups {
+		if now := s.backups(); now > backups+2 { // the moments of three days need two backups
 			s.Fatalf("a change of members has grown the store from %d to %d backups", backups, now)
 		}
 	}
@@ -95,8 +95,8 @@ func (s *site) expectQuiet(b backup, earlier string) {
 	}
 }
 
-// capturedNight is a night after a day with a capture. The log must reach back to the second-newest backup, so prune may leave the
-// segments of two days.
+// capturedNight is a night after a day with a capture. The log must reach back to a kept backup that is three days old, so
+// prune may leave the segments of a week.
 func (s *site) capturedNight() backup {
 	s.Helper()
 	s.segments = append(s.segments, s.find("log/0*"))
@@ -106,9 +106,9 @@ func (s *site) capturedNight() backup {
 	s.isCapturing = false
 
 	left := s.findBeside(b, "log/0*")
-	older := s.segments[max(0, len(s.segments)-2)]
+	older := s.segments[max(0, len(s.segments)-7)]
 	if len(left) == 0 || slices.Contains(older, left[0]) {
-		s.Fatalf("after %s, the log should have the changes of two days: %q", b.id, left)
+		s.Fatalf("after %s, the log should have the changes of at most a week: %q", b.id, left)
 	}
 	return b
 }

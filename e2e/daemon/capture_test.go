@@ -141,7 +141,7 @@ func TestDaemonsCapture_long(t *testing.T) {
 	}
 	expect.Omits(t, second.Log(), "old changes were removed")
 
-	configure(second, "{last: 1}")
+	configure(second, "{last: 1, moments: 0}")
 	if err := second.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}

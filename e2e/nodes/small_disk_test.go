@@ -26,7 +26,7 @@ func TestSmallDisk(t *testing.T) {
 mkdir /var/small/cache; mount --bind /var/small/cache /var/cache
 chmod 600 /etc/systemd/system/etcd.service; systemctl enable --now etcd`)
 	n.eventually("etcdctl put small value")
-	n.prints("etcdha init --store /var/small/backups --endpoints 127.0.0.1:2379", 0, "shares etcd's disk", "up to 71 backups")
+	n.prints("etcdha init --store /var/small/backups --endpoints 127.0.0.1:2379", 0, "shares etcd's disk", "up to 72 backups")
 	n.must(`sed -i -e 's/snapshot: {.*/snapshot: {schedule: "@every 10s"}/' -e 's/rehearse: {.*/rehearse: {schedule: "@every 30s"}/' \
   /etc/etcdha/config.yaml; systemctl enable --now etcdha`)
 	const (

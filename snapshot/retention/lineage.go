@@ -83,8 +83,8 @@ func (l lineage) keepByPolicy(p Policy, now time.Time) (newestProven *Decision) 
 		}
 		dated.keepWithin(p.Within, now)
 	}
-	if p.Moments > 0 && len(sound) > 0 {
-		sound.keepMoments(p.Moments)
+	if p.MomentsPeriod() > 0 && len(sound) > 0 {
+		sound.keepMoments(p)
 	}
 
 	kept := sound.where(func(d *Decision) bool { return d.Keep })
@@ -96,6 +96,7 @@ func (l lineage) keepByPolicy(p Policy, now time.Time) (newestProven *Decision) 
 	// loop above, so that the loop does not set KeepLog on such a backup. A change log can be shortened only from its
 	// start, so KeepLog on that backup would retain 30 days of changes.
 	l.keepBeforeMoves()
+	l.keepAllBefore(p.AllBefore) // after the loop for the same reason
 	return newestProven
 }
 
@@ -193,25 +194,37 @@ func (l lineage) keepWithin(within time.Duration, end time.Time) {
 	start := end.Add(-within)
 	for _, d := range l {
 		if !d.Started.Before(start) {
-			d.keep("within " + formatDuration(within))
+			d.keep("within " + FormatDuration(within))
 		}
 	}
 }
 
-// keepMoments keeps the backups that are needed to restore the cluster to any time within a window. The window starts the
-// given duration before the newest backup.
+func (l lineage) keepAllBefore(limit time.Time) {
+	for _, d := range l {
+		if d.Started.Before(limit) {
+			d.keep(AllBefore)
+		}
+	}
+}
+
+// keepMoments keeps the backups that are needed to restore the cluster to any time within a window. The window starts
+// [Policy.MomentsPeriod] before the newest backup.
 //
 // Each gapless part of the change log that overlaps the window needs one backup to be replayed on. Among the backups that
 // this part continues, keepMoments keeps the last one before the window, or the oldest one if all lie in the window. A
-// backup that no change log continues is kept if it lies in the window.
-func (l lineage) keepMoments(moments time.Duration) {
+// backup that no change log continues is kept if it lies in the window, unless the period is only the default.
+func (l lineage) keepMoments(p Policy) {
+	moments := p.MomentsPeriod()
+	isDefault := p.Moments == 0
+	reason := "moments of " + FormatDuration(moments)
 	start := l[0].Started.Add(-moments)
 	bases := make(map[int64]*Decision) // the backup to keep for each log, keyed by the log's end time
 	for _, d := range l {
 		switch end := d.LogUntil.UnixNano(); {
+		case isDefault && d.LogUntil.Before(start):
 		case d.LogUntil.IsZero():
 			if !d.Started.Before(start) {
-				d.keep("moments of " + formatDuration(moments))
+				d.keep(reason)
 			}
 		case d.LogUntil.Before(start) && d.Started.Before(start):
 		case bases[end] == nil || bases[end].Started.After(start):
@@ -220,8 +233,19 @@ func (l lineage) keepMoments(moments time.Duration) {
 	}
 
 	for _, d := range bases {
-		d.keep("moments of " + formatDuration(moments))
+		d.keep(reason)
 		d.KeepLog = true
+	}
+	l.keepNextBase(start, reason)
+}
+
+// keepNextBase keeps the oldest backup since start that the newest part of the change log continues. It becomes the base when the
+// window has moved past it. If other rules removed each backup before that, the base and the log after it would stay forever.
+func (l lineage) keepNextBase(start time.Time, reason string) {
+	end := slices.MaxFunc(l, func(a, b *Decision) int { return a.LogUntil.Compare(b.LogUntil) }).LogUntil
+	next := l.where(func(d *Decision) bool { return d.LogUntil.Equal(end) && !d.Started.Before(start) })
+	if len(next) > 0 && !end.Before(start) {
+		next[len(next)-1].keep(reason)
 	}
 }
 

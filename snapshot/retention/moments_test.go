@@ -36,15 +36,17 @@ func TestBackupsForMoments(t *testing.T) {
 		kept, log string
 	}{
 		"one log":               {hourly(10, [2]int{0, 9}), 5 * time.Hour, "[009 004]", "[009 004]"},
-		"between two backups":   {hourly(10, [2]int{0, 9}), 5*time.Hour + time.Minute, "[009 003]", "[009 003]"},
+		"between two backups":   {hourly(10, [2]int{0, 9}), 5*time.Hour + time.Minute, "[009 004 003]", "[009 004 003]"},
 		"a younger log":         {hourly(10, [2]int{7, 9}), 5 * time.Hour, "[009 007 006 005 004]", "[009 007]"},
 		"a hole":                {hourly(10, [2]int{0, 5}, [2]int{6, 9}), 5 * time.Hour, "[009 006 004]", "[009 006 004]"},
 		"a log that ended long": {hourly(10, [2]int{0, 2}, [2]int{3, 9}), 5 * time.Hour, "[009 004]", "[009 004]"},
-		"a failed base":         {failed, 5 * time.Hour, "[009 008 003]", "[009 008 003]"},
+		"a failed base":         {failed, 5 * time.Hour, "[009 008 005 003]", "[009 008 003]"},
 		"no promise":            {hourly(10, [2]int{0, 9}), 0, "[009]", "[009]"},
 	} {
 		var kept, log []string
-		for _, d := range retention.Plan(test.backups, retention.Policy{Last: 1, Moments: test.moments, Location: time.UTC}, hourOf(100)) {
+		policy := retention.Policy{Last: 1, Location: time.UTC}
+		policy.SetMoments(test.moments)
+		for _, d := range retention.Plan(test.backups, policy, hourOf(100)) {
 			if d.Keep {
 				kept = append(kept, d.ID)
 			}
@@ -92,6 +94,36 @@ func TestPruneKeepsRecoveryPointsRestorable(t *testing.T) {
 		}
 		if slices.ContainsFunc(retention.Plan(after, policy, hourOf(100)), func(d retention.Decision) bool { return !d.Keep }) {
 			t.Fatalf("seed %d: a second prune removes more", seed)
+		}
+	}
+}
+
+// However few backups the other rules keep, the change log does not grow forever.
+func TestChangeLogIsShortenedAsTheWindowMoves(t *testing.T) {
+	for seed := range uint64(50) {
+		rng := rand.New(rand.NewPCG(seed, 33))
+		policy := retention.Policy{Last: 1 + rng.IntN(3), Location: time.UTC}
+		backupHours := 1 + rng.IntN(24)
+
+		var backups []retention.Backup
+		for h := 0; h < 30*24; h += backupHours {
+			backups = append(backups, retention.Backup{ID: fmt.Sprintf("%03d", h), Started: hourOf(h)})
+			for i := range backups {
+				backups[i].LogUntil = hourOf(h)
+			}
+
+			plan := retention.Plan(backups, policy, hourOf(h))
+			backups = nil
+			for _, d := range plan {
+				if d.Keep {
+					backups = append(backups, d.Backup)
+				}
+			}
+
+			age := hourOf(h).Sub(backups[len(backups)-1].Started)
+			if age > 7*24*time.Hour || len(backups) > policy.Last+2 {
+				t.Fatalf("seed %d: after %d hours, %d backups are left, and the oldest is %s old", seed, h, len(backups), age)
+			}
 		}
 	}
 }

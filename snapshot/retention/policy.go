@@ -6,8 +6,11 @@ import (
 	"time"
 )
 
+// DefaultMoments is how long captured changes stay restorable if a policy does not set [Policy.Moments]. It covers a weekend.
+const DefaultMoments = 3 * day
+
 // Policy determines which backups to keep. A backup is kept if at least one rule selects
-// it. A rule with the value zero selects nothing, never everything.
+// it. Except for Moments, a rule with the value zero selects nothing, never everything.
 //
 // The calendar rules keep the newest backup of each of the most recent hours, days, ISO
 // weeks (from Monday), months and years. Periods without a backup do not count, so that a
@@ -28,9 +31,18 @@ type Policy struct {
 	// Moments keeps the cluster restorable to any point in time within a window. The window starts this long before the
 	// newest backup that is not an emergency backup and has not failed a check. The window has no end.
 	//
-	// The rule keeps the fewest backups from which replaying the change log reaches every point in the window. If there is
-	// no change log, it keeps every backup in the window.
+	// The rule keeps the fewest backups from which replaying the change log reaches every point in the window, and one
+	// that takes over when the window moves on. If there is no change log, it keeps every backup in the window.
+	//
+	// If Moments is zero, [DefaultMoments] applies, but only to captured changes: without a change log, it keeps no backup.
 	Moments time.Duration
+
+	// NoMoments turns [DefaultMoments] off.
+	NoMoments bool
+
+	// AllBefore keeps every backup and every captured change from before this time. Package snapshot applies it to the
+	// change log and to earlier lineages.
+	AllBefore time.Time
 
 	// Lineages is how long the backups of an earlier lineage are kept. A lineage is one unbroken history of the cluster,
 	// and ends, for example, with a restore. Zero keeps earlier lineages forever.
@@ -44,6 +56,20 @@ type Policy struct {
 
 	// Location is the time zone of the calendar rules.
 	Location *time.Location
+}
+
+// SetMoments sets the period that a user has chosen for [Policy.Moments]. Zero turns the rule off.
+func (p *Policy) SetMoments(period time.Duration) {
+	p.Moments = period
+	p.NoMoments = period == 0
+}
+
+// MomentsPeriod returns how long captured changes stay restorable, or zero if the rule is off.
+func (p Policy) MomentsPeriod() time.Duration {
+	if p.Moments == 0 && !p.NoMoments {
+		return DefaultMoments
+	}
+	return p.Moments
 }
 
 // Check refuses a policy with a negative number, without a location, or without

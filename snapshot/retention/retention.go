@@ -57,6 +57,9 @@ type Backup struct {
 // BeforeMove is the reason given for keeping a backup because of [Backup.IsBeforeMove].
 const BeforeMove = "last before the members' addresses changed (30 days)"
 
+// AllBefore is the reason given for keeping a backup because of [Policy.AllBefore].
+const AllBefore = "older than keep.allBefore"
+
 // Decision says whether to keep one backup. It always has at least one reason. For a kept backup, it lists all reasons
 // that apply.
 type Decision struct {
@@ -87,7 +90,7 @@ type Decision struct {
 //
 // The change log is kept after the backups that [Policy.Moments] selects. It is also kept after the two newest kept
 // backups that have not failed: if the newest turns out to be damaged, the second can restore the same moments. A
-// backup that is kept only because of an address change is not counted among the two.
+// backup that is kept only because of an address change or [Policy.AllBefore] is not counted among the two.
 func Plan(backups []Backup, p Policy, now time.Time) []Decision {
 	plan := make([]Decision, len(backups))
 	for i, b := range backups {

@@ -53,6 +53,8 @@ type settings struct {
 	Webhook, Template, Ping                   string
 	ForChart                                  bool
 
+	KeepAllBefore string // the time for keep.allBefore, or "" if the store has no earlier backups
+
 	contents map[string]string // contents of the secret files, by path
 
 	hadKeys bool // the cluster has encrypted backups
@@ -103,6 +105,9 @@ func (s *setup) createConfig(ctx context.Context) error {
 func (s *setup) writeNew(set *settings, content string, node, recovery key) error {
 	if set.hadKeys {
 		s.printNotKept(set)
+	}
+	if set.KeepAllBefore != "" {
+		s.ok("retention", "prune keeps all earlier backups and changes until you delete keep.allBefore from %s", s.config)
 	}
 	if s.DryRun {
 		_, err := fmt.Fprintf(console.Verbatim(s.out), "\n%s\n", content)

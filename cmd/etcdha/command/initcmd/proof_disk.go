@@ -37,7 +37,13 @@ func (p proof) reportDiskSpace(ctx context.Context, service *daemon.Service) {
 			if found.Backup == nil {
 				return nil, err
 			}
+
+			// The backups that keep.allBefore protects are never pruned, so they make no room for new ones.
 			listed, err := in.Index(ctx)
+			listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
+				began, _ := l.Began()
+				return began.Before(c.KeepIn(name).AllBefore)
+			})
 			return []snapshot.Check{diskSpaceCheck(c, name, disk, len(listed), found.Backup.Stored.Size)}, err
 		})
 
@@ -80,9 +86,9 @@ func mostBackups(c config.Cluster, store string, now time.Time) int {
 	keep := c.KeepIn(store)
 	most := keep.Last + keep.Hourly + keep.Daily + keep.Weekly + keep.Monthly + keep.Yearly
 	period := max(keep.Within, keep.Moments)
-	// If the store has a change log, one backup plus that log covers the whole period keep.Moments.
+	// If the store has a change log, that log and two backups cover the whole period keep.Moments.
 	if slices.Contains(c.Capture, store) {
-		most = most + 1
+		most += 2
 		period = keep.Within
 	}
 

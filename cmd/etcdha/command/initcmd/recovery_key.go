@@ -29,14 +29,8 @@ to start over with new keys, use another name: --cluster NAME`
 // right, checkRecoveryKey searches the backups for a saved copy of the daemon's configuration and secrets.
 func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *snapshot.Catalog, m *snapshot.Member) error {
 	backups, err := encryptedBackups(ctx, catalog, m)
-	if err != nil {
+	if err != nil || len(backups) == 0 {
 		return err
-	}
-	if len(backups) == 0 {
-		s.Log.Warn("the store already has backups with this cluster name. The prune job may delete them, "+
-			"because the retention policy also applies to existing backups",
-			"cluster", catalog.Cluster)
-		return nil
 	}
 
 	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {

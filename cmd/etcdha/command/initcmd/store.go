@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -133,6 +134,10 @@ func (s *setup) checkName(ctx context.Context, set *settings, store storage.Stor
 	listed, err := catalog.Index(ctx)
 	if err != nil && s.hasKeyFile() {
 		return err
+	}
+	if len(listed) > 0 || err != nil {
+		// The user has not chosen the rules that init writes, so they must not delete what may be there already.
+		set.KeepAllBefore = cmdline.Now().Add(time.Second).UTC().Format(time.RFC3339) // rounded up
 	}
 	if len(listed) == 0 {
 		return nil

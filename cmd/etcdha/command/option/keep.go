@@ -31,7 +31,8 @@ func (o *Keep) Flags() []cli.Flag {
 		&cli.StringFlag{
 			Name:        "keep-moments",
 			Destination: &o.Moments,
-			Usage:       "keep the backups and captured changes needed to restore any moment in the last `TIME`, such as 7d",
+			Usage: "keep the backups and captured changes needed to restore any moment in the last `TIME`, such as 7d; " +
+				"0 turns this off (default: " + retention.FormatDuration(retention.DefaultMoments) + ", if changes were captured)",
 		},
 		&cli.StringFlag{
 			Name:        "keep-lineages",

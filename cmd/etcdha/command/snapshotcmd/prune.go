@@ -43,8 +43,7 @@ each change of the members' client addresses.
 
 Backups of other lineages of the cluster are removed only by --keep-lineages. To prune a
 specific lineage, pass --cluster NAME/LINEAGE. Files left by interrupted saves and copies
-are removed after a day. Without --keep-moments, only the changes captured after the two
-newest remaining backups are kept.
+are removed after a day.
 
 If several clusters use the name, the live cluster decides which backups are pruned. The
 command connects as snapshot save does.`,
@@ -197,19 +196,20 @@ func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 
 	for _, rule := range []struct {
 		flag, text string
-		value      *time.Duration
+		set        func(time.Duration)
 	}{
-		{"within", o.keep.Within, &o.keep.Policy.Within},
-		{"moments", o.keep.Moments, &o.keep.Policy.Moments},
-		{"lineages", o.keep.Lineages, &o.keep.Policy.Lineages},
+		{"within", o.keep.Within, func(d time.Duration) { o.keep.Policy.Within = d }},
+		{"moments", o.keep.Moments, o.keep.Policy.SetMoments},
+		{"lineages", o.keep.Lineages, func(d time.Duration) { o.keep.Policy.Lineages = d }},
 	} {
 		if rule.text == "" {
 			continue
 		}
-		*rule.value, err = retention.ParseDuration(rule.text)
+		d, err := retention.ParseDuration(rule.text)
 		if err != nil {
 			return fail.As(fail.ErrUsage, fmt.Errorf("--keep-%s: %w", rule.flag, err))
 		}
+		rule.set(d)
 	}
 
 	o.keep.Policy.Location, err = time.LoadLocation(o.keep.Zone)
