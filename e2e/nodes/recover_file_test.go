@@ -40,7 +40,7 @@ func TestRecoverAfterAnEmptyStart(t *testing.T) {
 	cp1.must("kubectl create configmap kept; " + save + "; etcdctl --endpoints=" + stackedServer + asMember + " snapshot save backup.db")
 	before := cp1.must(apiServer)
 	cp1.must(`etcdha host stop etcd; rm -r /var/lib/etcd/member
-sed -i 's/^    - etcd$/&\n    - --initial-cluster-token=again/' /etc/kubernetes/etcd.yaml; etcdha host start etcd`)
+sed -i 's/^    - etcd$/&\n    - --initial-cluster-token=again/' /etc/kubernetes/etcd.yaml; ` + startEmpty)
 	cp1.write("later.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: later}}")
 	cp1.eventually("kubectl --server=https://cp1:6443 --request-timeout=10s create --validate=false -f later.yaml || true\n" +
 		"etcdctl --endpoints=" + stackedServer + asMember + " get /registry/namespaces/later --keys-only | grep later")

@@ -58,6 +58,11 @@ func (r *recovery) onAGoodDay() {
 
 func (r *recovery) hasLeader() { r.members[0].eventually("etcdctl endpoint health" + asMember) }
 
+// startEmpty starts a stopped etcd without its data, which etcdha refuses to do.
+const startEmpty = `if [ -e /etc/kubernetes/etcd.yaml ]; then
+  mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests; systemctl restart kubelet
+else systemctl enable --now --no-block etcd; fi`
+
 // fromTheLog loses all disks, and one host during the recovery. The objects are only in the log.
 func (r *recovery) fromTheLog() {
 	const segments = "ls -d " + store + "/*/*/log/*"
@@ -74,7 +79,7 @@ func (r *recovery) fromTheLog() {
 	r.cp1.must("cp whole " + damaged)
 
 	r.logf("the members bootstrap an empty cluster, which the apiserver serves")
-	atOnce("etcdha host start etcd", r.members...)
+	atOnce(startEmpty, r.members...)
 	r.cp1.eventually("kubectl --server=https://cp1:6443 --kubeconfig=/etc/kubernetes/super-admin.conf --request-timeout=10s get configmap kept 2>&1 | grep NotFound")
 	recovering := r.cp1.start(recoverLine + anyLoss)
 	var restored int

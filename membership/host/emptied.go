@@ -3,8 +3,10 @@ package host
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // EmptiedDataDir returns the data directory of an etcd if it is known to hold no data, and otherwise "".
@@ -14,6 +16,27 @@ func EmptiedDataDir(s *etcdflags.Setup) string {
 		return ""
 	}
 	return s.DataDir()
+}
+
+// CheckStart refuses to start or restart an etcd that would bootstrap an empty cluster in its emptied data directory.
+func (p *Program) CheckStart() error {
+	if p.setup == nil || p.manager == nil {
+		return nil
+	}
+	dir := EmptiedDataDir(p.setup)
+	if bootstraps, _ := Bootstraps(p.setup); dir == "" || !bootstraps {
+		return nil
+	}
+
+	anyway := "systemctl enable --now " + p.Name
+	if pod, ok := p.manager.(*staticPod); ok {
+		anyway = "mv " + pod.aside + " " + pod.inPlace
+	}
+	return fail.WithHint(fail.Unsafef("%s has no data, so %s would bootstrap an empty cluster", dir, p.Name),
+		"if etcd still runs, first save its data: etcdha snapshot save --emergency FILE\n"+
+			"if the other members still serve: etcdha member join\n%s\n"+
+			"to begin a new, empty cluster: etcdha host stop etcd && %s",
+		installer.EmptiedHint(installer.Recover), anyway)
 }
 
 // IsAmong reports whether one of the endpoints leads to the given etcd of this host. It does not resolve names.

@@ -81,8 +81,8 @@ func startCommand() *cli.Command {
 		UsageText: `etcdha host start etcd
 etcdha host start etcd apiserver`,
 		Description: `The command returns once the process is running, and does not wait for a quorum. If the
-process keeps exiting, the command prints its log. On a host that has lost its data, use
-etcdha member join instead, because starting etcd there could create a new, empty cluster.`,
+process keeps exiting, the command prints its log. It refuses an etcd that would bootstrap
+a new cluster in an empty data directory.`,
 	}, start)
 }
 
@@ -95,7 +95,7 @@ etcdha host restart apiserver clients`,
 		ArgsUsage: "etcd|apiserver|events|clients...",
 		Description: `The argument "clients" restarts the other static pods that mount a certificate or
 kubeconfig that kubeadm renews. An example is kube-vip. The command does not check quorum:
-for an etcd that serves, use etcdha member restart.`,
+for an etcd that serves, use etcdha member restart. It refuses the same etcd as host start.`,
 	}, restart)
 }
 
@@ -134,7 +134,7 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 }
 
 func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
-	all, err := programs(ctx, c)
+	all, err := programsToStart(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 }
 
 func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
-	all, err := programs(ctx, c, clients)
+	all, err := programsToStart(ctx, c, clients)
 	if err != nil {
 		return err
 	}
@@ -166,6 +166,15 @@ func reportStarted(c *cmdline.Call, err error) error {
 		console.Printf(c.Stdout, "running: %s\n", strings.Join(c.Args, ", "))
 	}
 	return err
+}
+
+// programsToStart is like [programs], but refuses an etcd that has lost its data.
+func programsToStart(ctx context.Context, c *cmdline.Call, otherArgs ...string) ([]*host.Program, error) {
+	all, err := programs(ctx, c, otherArgs...)
+	if err != nil || !slices.Contains(c.Args, etcd) {
+		return all, err
+	}
+	return all, host.Etcd().CheckStart()
 }
 
 // programs returns the programs that the command's arguments name, in the order in which they are stopped: the apiserver
