@@ -105,7 +105,6 @@ func TestRestartsOfAnExternalEtcd(t *testing.T) {
 	run("3.5")
 
 	cp1.prints(restartAll+" --etcd 3.7/etcd", 11, "one minor version")
-	cp1.prints(restartAll+" --etcd 3.6/etcd --dry-run --no-backup", 0, "no backup will be taken")
 	plan = cp1.prints(restartAll+" --etcd 3.6/etcd --dry-run", 0, "POINT OF NO RETURN")
 	if strings.Contains(plan, "was not made") {
 		t.Error("a check of the audit is missing")
@@ -199,7 +198,7 @@ func TestUpgradeByImage(t *testing.T) {
 	n.eventually("etcdctl --endpoints=" + stackedServer + asMember + " put kept value")
 
 	n.prints("etcdha member restart --etcd /usr/bin/etcd", 2, "pass an image")
-	n.prints("etcdha member restart --etcd "+next, 0, "will pause", "POINT OF NO RETURN", "-> rehearse")
+	n.prints("etcdha member restart --no-backup --etcd "+next, 0, "will pause", "POINT OF NO RETURN", "-> rehearse")
 	n.must("etcdha member status | grep -F ' 3.7.'; etcdctl --endpoints=" + stackedServer + asMember + " get kept | grep value")
 	n.prints("etcdha member restart --etcd "+next, 0, "Nothing to do")
 }

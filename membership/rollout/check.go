@@ -21,6 +21,10 @@ type Work struct {
 	Lines    []Line
 	Warnings []string
 
+	// NeedsBackup is set if a restart upgrades the cluster beyond the point of no return. It is not set if the restart has to
+	// repair the cluster first, because nothing may delay that.
+	NeedsBackup bool
+
 	// Unreachable lists the hosts of dead members that the change would abandon. The user must still confirm this,
 	// because the hosts are not in [Options.Gone].
 	Unreachable []string

@@ -393,6 +393,7 @@ func (r *Restarts) describe(_ context.Context, w *Work) error {
 
 		if i == len(due)-1 && r.raisesCluster() {
 			what += ": POINT OF NO RETURN"
+			w.NeedsBackup = !r.mustRepair()
 			w.warn("after the last restart, the cluster raises its version, and the old etcd no longer starts")
 		}
 

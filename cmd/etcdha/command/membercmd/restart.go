@@ -116,7 +116,7 @@ func (o *restartOptions) resumeCommand(c *cmdline.Call) (line, flags string) {
 		flags = " --etcd " + text.Quote(binary)
 	}
 
-	return line + c.Repeat("ssh", "apiservers", "unconfirmed") + option.RepeatConnection(c), flags
+	return line + c.Repeat("ssh", "apiservers", "unconfirmed", "no-backup") + option.RepeatConnection(c), flags
 }
 
 func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) error {
@@ -150,8 +150,9 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if err != nil {
 		return err
 	}
-	if o.etcd != "" && !o.backup.isOn() {
-		work.Warnings = append(work.Warnings, o.noBackupWarning())
+	if work.NeedsBackup && !o.backup.isOn() && !o.backup.noBackup {
+		return fail.WithHint(fail.Unsafef("the upgrade cannot be undone, and no store is configured for a backup"),
+			"to take a backup first:\n  %s --store URL\nif you have one already:\n  %[1]s --no-backup", option.RetypeWithout(c))
 	}
 	if o.dryRun {
 		return o.printPlan(c, restarts, work)
@@ -173,14 +174,6 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	}
 
 	return o.printResult(c, work, done)
-}
-
-func (o *restartOptions) noBackupWarning() string {
-	const warning = "no backup will be taken, and an upgrade cannot be undone"
-	if o.backup.noBackup {
-		return warning
-	}
-	return warning + ": pass --store URL"
 }
 
 const alreadyRuns = "Nothing to do: the members already run with this change.\n"
