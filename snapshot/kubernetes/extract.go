@@ -32,6 +32,20 @@ type ExtractOptions struct {
 
 	// Changed selects the objects that differ in the running cluster. Their manifests are meant for kubectl replace.
 	Changed bool
+
+	// RefusesPartial makes [Extract] write nothing, and return a [*PartialError], if the deletion of a namespace is under way
+	// and may have removed selected objects.
+	RefusesPartial bool
+}
+
+// A PartialError means that the selected objects are in a namespace that is partly deleted.
+type PartialError struct {
+	Namespace string
+	Began     int64 // the revision at which the deletion started
+}
+
+func (e *PartialError) Error() string {
+	return "the namespace " + e.Namespace + " is being deleted at this revision, so some of its objects may be gone already"
 }
 
 // Extracted is the result of [Extract].
@@ -98,6 +112,9 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 	if s.found == 0 {
 		result.Deletion = s.deletion
 		return result, nil
+	}
+	if partial := s.partial(); partial != nil && o.RefusesPartial {
+		return nil, partial
 	}
 
 	if o.Missing || o.Changed {

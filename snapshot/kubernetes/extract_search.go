@@ -131,6 +131,16 @@ func (s *search) cascade() (began int64) {
 	return began
 }
 
+// partial describes a namespace that is still terminating and may have lost selected objects, or returns nil.
+func (s *search) partial() *PartialError {
+	for name, began := range s.emptied {
+		if s.exists[name] && s.terminating[name] == began {
+			return &PartialError{Namespace: name, Began: began}
+		}
+	}
+	return nil
+}
+
 // isMarked reports whether a stored object has a deletionTimestamp. It is called for every object, so it parses only
 // the metadata of a protobuf value.
 func isMarked(value []byte) bool {

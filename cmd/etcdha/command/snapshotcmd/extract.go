@@ -108,6 +108,8 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return err
 	}
 	e.Present = in.DB
+	wantsAsItWas := o.raw || c.IsSet("rev")
+	e.RefusesPartial = o.namespace != "" && !e.MadeAnew && !wantsAsItWas
 	if (o.missing || o.changed) && !o.db.Now {
 		present, err := o.db.Take(ctx, c)
 		if err != nil {
@@ -121,6 +123,11 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		_, err := fmt.Fprintf(out, "---\n%s", manifest)
 		return err
 	})
+	if partial, ok := errors.AsType[*kubernetes.PartialError](err); ok {
+		return fail.WithHint(fail.As(fail.ErrUnsafe, err),
+			"to print the objects from before the deletion:\n  %s --before %d\nto print only those that are left:\n  %[1]s --rev %[3]d",
+			option.RetypeWithout(c, "at", "before"), partial.Began, e.Revision)
+	}
 	if err != nil {
 		return err
 	}
