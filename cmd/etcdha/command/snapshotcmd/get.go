@@ -20,14 +20,16 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // getOptions are the flags of snapshot get.
 type getOptions struct {
-	kubernetes bool
-	bump       uint64
-	moment     option.Moment
-	source     option.Source
+	kubernetes    bool
+	bump          uint64
+	skipHashCheck bool
+	moment        option.Moment
+	source        option.Source
 
 	choosesBump bool  // --kubernetes is given without --bump-revision
 	highest     int64 // the highest revision in the cluster's backups; set only with choosesBump
@@ -50,6 +52,7 @@ it is unpacked and verified too.`,
 				Usage: "raise the revision for Kubernetes; use this if " + text.Or(needBump) + " will restore the file"},
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
 				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
+			&cli.BoolFlag{Name: "skip-hash-check", Destination: &o.skipHashCheck, Usage: "allow a source that has no digest, as for restore"},
 			cmdline.DryRunFlag(),
 			// The flag needs no destination, because its value is read with Call.SpoolDir when an object is downloaded.
 			option.SpoolFlag(new(string)),
@@ -157,6 +160,16 @@ func checkOutput(file string) error {
 	return nil
 }
 
+// checkBareDB refuses a source without a digest unless the user allows it. The output gets a valid digest, so no later check
+// could notice that the source was damaged.
+func (o *getOptions) checkBareDB(ctx context.Context, c *cmdline.Call, src *source.Source) error {
+	if o.skipHashCheck {
+		return option.CheckBareDB(ctx, c, src)
+	}
+	return option.WithWAL(ctx, src, fail.WithHint(fail.Verificationf("%s has %w", src.Name, dbfile.ErrNoDigest),
+		"if it was copied from a data directory, add --skip-hash-check"))
+}
+
 const outputHint = "choose a FILE in a directory with more free space"
 
 // write builds the snapshot in the output file's directory, and then renames it into place.
@@ -166,9 +179,9 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
 	if src.Backup == nil && !in.HasDigest() {
-		c.Log.Warn("the source has no digest, so it cannot be verified. The new file gets a newly computed digest, "+
-			"which will be valid even if the source is damaged",
-			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
+		if err := o.checkBareDB(ctx, c, src); err != nil {
+			return err
+		}
 	}
 
 	dir := filepath.Dir(file)
