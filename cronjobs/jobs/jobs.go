@@ -64,6 +64,10 @@ type Options struct {
 	// OnEncryption receives the result of the [snapshot.RungEncryption] check of each rehearsal. If it is nil, missing
 	// keys are logged instead.
 	OnEncryption func(snapshot.Check)
+
+	// RequiresKeys makes the rehearse job fail if the host files of the backup cannot decrypt its Kubernetes objects. A single
+	// run has no other way to alert, whereas a daemon alerts on the rehearsal's report.
+	RequiresKeys bool
 }
 
 // Worker does the jobs of one cluster. It implements [cronjobs.Worker].

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/restore/source"
@@ -141,7 +142,15 @@ func (w *Worker) rehearseOne(ctx context.Context, v *openedStore, b *snapshot.Ba
 		return err
 	}
 
-	return v.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: w.Now(), Checks: checks, Etcdha: w.Version})
+	err = v.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: w.Now(), Checks: checks, Etcdha: w.Version})
+	if err != nil {
+		return err
+	}
+
+	if i := slices.IndexFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }); i >= 0 && w.RequiresKeys {
+		return fail.WithHint(fail.Usagef("a new host could not decrypt its Kubernetes objects: %s", checks[i].Detail), installer.KeepKeys)
+	}
+	return nil
 }
 
 // keepLogs gives the member logs of a failed rehearsal fixed names, so that the next failed rehearsal overwrites them.
@@ -171,13 +180,13 @@ func (w *Worker) rehearsalOptions() rehearsal.Options {
 }
 
 // reportEncryption passes the result of a rehearsal's encryption check to OnEncryption. Without that callback, it logs
-// missing keys, because a CronJob has no status page.
+// missing keys, unless they fail the job.
 func (w *Worker) reportEncryption(check snapshot.Check) {
 	switch {
 	case check.Name != snapshot.RungEncryption:
 	case w.OnEncryption != nil:
 		w.OnEncryption(check)
-	case check.LacksKeys:
+	case check.LacksKeys && !w.RequiresKeys:
 		w.Log.Warn("if this backup is restored on a new host, that host will be unable to decrypt some Kubernetes objects",
 			"reason", check.Detail, "hint", installer.KeepKeys)
 	}

@@ -242,6 +242,7 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)
 	if once {
 		options.Single = &config.Run{Job: jobname.Name(o.once), Clusters: o.clusters.Value()}
+		options.Jobs.RequiresKeys = true
 	}
 
 	s, err := daemon.New(options)
