@@ -55,7 +55,7 @@ type Host struct {
 	Backup    *Backup `json:"backup,omitempty"`    // the backup that this host would restore
 	BackupErr string  `json:"backupErr,omitempty"` // why the host cannot read any backup
 
-	// BackupHint is the hint for BackupErr. It is set if a store URL is wrong, or no store covers the time of a rollback.
+	// BackupHint is the hint for BackupErr, if it has one.
 	BackupHint string `json:"backupHint,omitempty"`
 
 	// IsNameShared means that several clusters have the same name. BackupErr lists them, and the user must choose one.

@@ -111,10 +111,7 @@ func observeHost(ctx context.Context, c *cmdline.Call, o *observeOptions) error 
 		h.Backup = nil
 		h.BackupErr = backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
-		lacksMoment := q.At != "" && errors.Is(backupErr, fail.ErrUsage)
-		if lacksMoment || errors.Is(backupErr, option.ErrNearby) {
-			h.BackupHint = fail.Hint(backupErr)
-		}
+		h.BackupHint = fail.Hint(backupErr)
 	}
 
 	_, err = option.JSON.Print(c.Stdout, h)

@@ -269,26 +269,20 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0
-	informed := v.BestInformed()
-	switch why := cmp.Or(o.storeErr, errors.New(informed.BackupErr)); {
+	switch why := o.whyNoBackup(v); {
 	case !o.hasStore() || v.Backup != nil:
 	case isTrial && o.storeErr != nil:
 		return nil, o.storeErr
 	case isTrial: // runDry lists the unreadable store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
 		c.Log.Warn("using only the data on the hosts: the stores configured in "+o.store.Settings.File+" have no usable backup",
-			"error", why)
-		if informed.BackupHint != "" {
-			c.Log.Warn("the URL of the store may be wrong", "hint", informed.BackupHint)
-		}
-	case informed.BackupHint != "":
-		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", informed.BackupHint)
+			"error", why, "hint", hintOf(why))
 	case v.StoresAreImplied:
-		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix the error, or give --store")
+		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %v", why), "%s\nto use another store, give --store", hintOf(why))
 	default:
 		// Refuse to continue. If the backup cannot be read, old data on a host's disk could be mistaken for the newest data.
-		hint := "fix the error; or, to use only the data on the hosts, omit --store and pass --config " + os.DevNull
-		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
+		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %v", why),
+			"%s\nto use only the data on the hosts, omit --store and pass --config %s", hintOf(why), os.DevNull)
 	}
 	if err != nil {
 		return nil, err
@@ -389,4 +383,14 @@ func (o *recoverOptions) runDry(ctx context.Context, c *cmdline.Call, r *recover
 		c.Log.Warn("cannot record the result in the store, so etcdha audit will not know that this check passed", "error", err)
 	}
 	return nil
+}
+
+// whyNoBackup returns the error of the stores, with its hint. It is meaningful only if v has no backup.
+func (o *recoverOptions) whyNoBackup(v *recovery.View) error {
+	h := v.BestInformed()
+	return cmp.Or(o.storeErr, fail.WithHint(errors.New(h.BackupErr), "%s", h.BackupHint))
+}
+
+func hintOf(storeErr error) string {
+	return cmp.Or(fail.Hint(storeErr), "make the store readable, and repeat the command")
 }

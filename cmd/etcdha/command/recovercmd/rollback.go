@@ -3,7 +3,6 @@ package recovercmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -119,9 +118,9 @@ func (o *recoverOptions) checkReadable(v *recovery.View) error {
 		return nil
 	}
 
-	h := v.BestInformed()
-	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.storeErr, errors.New(h.BackupErr)))
-	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "to list all restorable moments: etcdha snapshot list --history"))
+	why := o.whyNoBackup(v)
+	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, why)
+	return fail.WithHint(err, "%s", cmp.Or(fail.Hint(why), "to list all restorable moments: etcdha snapshot list --history"))
 }
 
 // previewOf describes which objects a rollback would change. It returns "" if the recovery is not a rollback.
