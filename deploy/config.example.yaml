@@ -100,7 +100,7 @@ clusters:
 - name: production
   endpoints: [https://10.0.0.11:2379, https://10.0.0.12:2379, https://10.0.0.13:2379]
   local: https://127.0.0.1:2379               # the member on this host, for emergency backups
-  files: kubeadm                              # also keep the CAs and keys of this host in the encrypted backups; or [FILE, ...]
+  files: kubeadm                              # fail unless the backups have the CAs and keys of this host; or [FILE, ...], or none
   dataDir: /var/lib/etcd                      # of that member; found by itself, except in a container
   tls:
     caFile: /etc/kubernetes/pki/etcd/ca.crt

@@ -23,7 +23,7 @@ import (
 
 // Contents describes what a backup includes in addition to the database.
 type Contents struct {
-	Files []string // paths of host files, and presets such as "kubeadm"
+	Files []string // paths of host files, and presets such as "kubeadm", that the user has named
 
 	// Config is the path of the configuration file that defines Cluster. If it is empty, the backup includes no configuration.
 	Config string
@@ -33,7 +33,7 @@ type Contents struct {
 	Level   slog.Level // level at which each included file is logged
 }
 
-// ReadFiles reads the host files. If some files are unreadable, it returns the remaining files together with a usage
+// ReadFiles reads the named host files. If some files are unreadable, it returns the remaining files together with a usage
 // error. The result is nil if no file was read. Call [Contents.CheckOwner] before saving the files.
 func (c Contents) ReadFiles() (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(c.Files)
@@ -76,6 +76,10 @@ func (c Contents) SealInstallation(ctx context.Context, to *seal.Recipients) ([]
 	}
 	return installation.Seal(ctx, c.Config, *c.Cluster, to)
 }
+
+// LacksKeys is the warning about an error of [Contents.AddClusterFiles].
+const LacksKeys = "the backup lacks CAs or keys of this control-plane node. Without them, new hosts cannot restore the cluster, " +
+	"or decrypt its Secrets"
 
 // Incomplete wraps err to say that a backup lacks some or all host files. kept holds the files that were saved.
 // Incomplete returns nil if err is nil.

@@ -38,7 +38,8 @@ type Cluster struct {
 	Encryption      Encryption
 
 	// WithFiles lists the host files to include in each backup, like the --with-files flag of "snapshot save". An entry
-	// is a path, or a preset such as "kubeadm" that stands for several files.
+	// is a path, or a preset such as "kubeadm" that stands for several files. Unless an entry is "none", an encrypted backup
+	// also includes the CAs and keys of the cluster's control plane, if this host has them.
 	WithFiles []string
 
 	// Keep is the retention policy for stores that do not define their own. See [Cluster.KeepIn].
@@ -167,7 +168,7 @@ func (r *reader) checkCluster(c *Cluster) {
 	}
 
 	r.checkRecipients(&c.Encryption)
-	if len(c.WithFiles) > 0 && !c.Encryption.Encrypts() {
+	if c.namesFiles() && !c.Encryption.Encrypts() {
 		r.reject(r.valueOf(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
 			"set encryption.recipients, or remove this setting")
 	}

@@ -11,19 +11,19 @@ import (
 )
 
 // withFiles defines the "files" key, which selects the host files to include in backups. The value is a list, or a
-// single preset such as "kubeadm".
+// single word such as "kubeadm" or "none".
 func withFiles(field *[]string) key {
 	const name = "files"
 	fileList := list(name, field, func(r *reader, v value) string {
-		if isPreset(v.text) {
+		if IsFilesWord(v.text) {
 			return v.text
 		}
 		return r.plainFile(v)
 	})
 
 	preset := single(name, aText, field, func(r *reader, v value) {
-		if !v.unknown() && !isPreset(v.text) {
-			r.reject(v, "must be the name of a Kubernetes installer, such as "+kubeadm.Word+" or k3s, or a list of files",
+		if !v.unknown() && !IsFilesWord(v.text) {
+			r.reject(v, "must be the name of a Kubernetes installer, such as "+kubeadm.Word+" or k3s, a list of files, or none",
 				"write the files as [/srv/pki/ca.key, /srv/pki/sa.key]")
 		}
 		*field = []string{v.text}
@@ -39,6 +39,14 @@ func withFiles(field *[]string) key {
 
 // isPreset reports whether text is an installer name, such as "kubeadm", that stands for that installer's files.
 func isPreset(text string) bool { return text == kubeadm.Word || installer.IsWord(text) }
+
+// IsFilesWord reports whether an entry in a list of files to back up is a preset or "none", and not a path.
+func IsFilesWord(entry string) bool { return isPreset(entry) || entry == installer.NoPreset }
+
+// namesFiles reports whether the "files" key asks for any file.
+func (c *Cluster) namesFiles() bool {
+	return slices.ContainsFunc(c.WithFiles, func(entry string) bool { return entry != installer.NoPreset })
+}
 
 // checkFiles reports an error if more than one cluster uses a files preset such as "kubeadm". The private keys of this
 // host's Kubernetes cluster must not end up in the backups of other clusters.

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
@@ -128,6 +129,11 @@ func (t *Checked) checkRehearsal(r config.Rehearsal) {
 // checkHostFiles checks that this instance can read the host files that are included in backups.
 func (t *Checked) checkHostFiles(w *jobs.Worker) {
 	kept, err := w.KeptFiles()
+	kept, lacks := w.AddClusterFiles(kept)
+	if err == nil && lacks != nil {
+		t.warn("files", "%s: %s (%s)", backup.LacksKeys, strings.ReplaceAll(lacks.Error(), "\n", "; "), fail.Hint(lacks))
+		return
+	}
 	if kept == nil && err == nil {
 		return
 	}

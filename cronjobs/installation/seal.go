@@ -14,8 +14,6 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -162,7 +160,7 @@ func (in *Installation) hostPaths() (all []*yaml.Node) {
 }
 
 // isPath reports whether an item of the "files" setting is a path, as opposed to a preset such as "kubeadm".
-func isPath(n *yaml.Node) bool { return n.Value != kubeadm.Word && !installer.IsWord(n.Value) }
+func isPath(n *yaml.Node) bool { return !config.IsFilesWord(n.Value) }
 
 var variable = regexp.MustCompile(`\$\$|\$\{\w+\}`)
 

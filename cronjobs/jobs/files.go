@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -9,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// KeptFiles reads the host files to include in the cluster's backups. It returns nil if there are none. If some files
+// KeptFiles reads the host files that the configuration names. It returns nil if there are none. If some files
 // are unreadable, it returns the readable files together with the error.
 func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	if len(w.cluster.WithFiles) == 0 {
@@ -25,8 +26,32 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	}
 
 	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. If a host lacks one, copy it there, "+
-		"or run no daemon there. By default, it cannot read some places, such as /home and /root. "+
-		"To grant access, run as root on each host: etcdha init")
+		"or run no daemon there. "+accessHint)
+}
+
+const accessHint = "A pod can read a file if you add its path to files or --with-files, and apply the manifests again. " +
+	"The service cannot read some places, such as /home and /root. To grant access, run as root on each host: etcdha init"
+
+// AddClusterFiles adds the control plane's CAs and keys to the result of [Worker.KeptFiles], if the backups are encrypted. The
+// error says what the result lacks, and must not fail a run. See [backup.Contents.AddClusterFiles].
+func (w *Worker) AddClusterFiles(named *snapshot.Files) (*snapshot.Files, error) {
+	if w.seal.Recipients == nil {
+		return named, nil
+	}
+
+	files, err := readFiles(w, "the keys of the control plane", func() (*snapshot.Files, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), keysWait/2) // leaves time to read the files
+		defer cancel()
+		return w.contents().AddClusterFiles(ctx, named, w.id.Load(), w.finder.Known())
+	})
+	return cmp.Or(files, named), fail.ReplaceHint(err, "if you keep them elsewhere, set files: none. "+accessHint)
+}
+
+// warnOfMissingKeys logs an error of [Worker.AddClusterFiles], unless it is nil.
+func (w *Worker) warnOfMissingKeys(lacks error) {
+	if lacks != nil {
+		w.Log.Warn(backup.LacksKeys, "error", lacks, "hint", fail.Hint(lacks))
+	}
 }
 
 func (w *Worker) contents() backup.Contents {
@@ -51,7 +76,8 @@ func (s *snapshotRun) hasMoreFiles(b *snapshot.Backup) bool {
 	if b.Files == nil {
 		return s.files != nil
 	}
-	return b.Files.Incomplete && s.files != nil && s.filesErr == nil
+	hasAll := s.files != nil && s.filesErr == nil && s.keysErr == nil
+	return b.Files.Incomplete && hasAll
 }
 
 // installation returns the sealed configuration and its secrets, or nil. A backup is complete without them, so a failure is only logged.

@@ -67,8 +67,9 @@ type snapshotRun struct {
 	cluster *snapshot.Cluster
 	run     cronjobs.Run
 
-	files    *snapshot.Files // host files to include in the backup; nil if none are configured or readable
-	filesErr error           // why some or all host files are unreadable
+	files    *snapshot.Files // host files to include in the backup; nil if there are none
+	filesErr error           // why some or all configured host files are unreadable
+	keysErr  error           // why files lacks some of the control plane's CAs and keys
 
 	lineage    string // see [snapshot.SaveOptions]
 	newLineage bool
@@ -94,6 +95,8 @@ func (w *Worker) newSnapshotRun(ctx context.Context, run cronjobs.Run) (*snapsho
 	s := &snapshotRun{Worker: w, cluster: cluster, run: run}
 	s.files, err = w.KeptFiles()
 	s.filesErr = backup.Incomplete(s.files, err)
+	s.files, s.keysErr = w.AddClusterFiles(s.files)
+	w.warnOfMissingKeys(s.keysErr)
 	return s, nil
 }
 

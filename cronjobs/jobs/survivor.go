@@ -226,6 +226,8 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 	o := w.saveOptions(member, stores)
 	o.Emergency = true
 	files, filesErr := w.KeptFiles()
+	files, keysErr := w.AddClusterFiles(files)
+	w.warnOfMissingKeys(keysErr)
 	o.Files = files
 
 	saved, err := snapshot.Save(ctx, o)

@@ -27,7 +27,7 @@ type chart struct {
 
 // newChart parses the chart's templates. Like Helm, it provides the sprig functions and a few more. The given values
 // override the chart's defaults.
-func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart, error) {
+func newChart(o Options, values map[string]any) (*chart, error) {
 	defaults, err := helm.Chart.ReadFile("etcdha/values.yaml")
 	if err != nil {
 		return nil, err
@@ -41,9 +41,15 @@ func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart
 	// ShowsWarnings tells the templates that the user will see their warnings. CronJobs cannot write a change log, so the
 	// templates object if the "capture" setting asks for one. With ShowsWarnings, they only warn. Helm never sets this
 	// key, so under Helm they fail instead.
-	release := map[string]any{"Namespace": namespace, "ShowsWarnings": true}
+	release := map[string]any{"Namespace": o.Namespace, "ShowsWarnings": true}
+	found := make(map[string]any) // sprig's get needs this type
+	for preset, files := range o.FoundFiles {
+		found[preset] = files
+	}
+	release["FoundFiles"] = found
+
 	var versions apiVersions
-	if isOpenShift {
+	if o.OpenShift {
 		versions = apiVersions{"security.openshift.io/v1"}
 	}
 	c := &chart{data: map[string]any{
@@ -126,9 +132,15 @@ func (c *chart) manifest() (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
+	recovery, err := c.include("etcdha.recover", c.data)
+	if err != nil {
+		return nil, err
+	}
 
 	tooLarge, err := tooLargeToApply(objects[1])
-	return &Manifest{form: form, commands: lines(commands), warnings: append(lines(warnings), tooLarge...), objects: objects}, err
+	return &Manifest{
+		form: form, recovery: lines(recovery), commands: lines(commands), warnings: append(lines(warnings), tooLarge...), objects: objects,
+	}, err
 }
 
 func lines(text string) []string {

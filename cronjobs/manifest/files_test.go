@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/manifest"
 )
 
-// Pods mount the files that backups keep read-only, and only where the configuration has the key.
+// Pods mount the files that backups keep read-only. With encryption, these include the node's keys, unless files is none.
 func TestFilesToKeepAreMounted(t *testing.T) {
 	const base = `stores: {s3: {url: s3://backups/etcd?region=eu-central-1}}
 clusters:
@@ -21,8 +21,10 @@ clusters:
   jobs: {snapshot: {schedule: "@hourly"}}
 `
 	for files, want := range map[string][]string{
-		"":                   {"/etc/kubernetes/pki/etcd"},
-		"  files: kubeadm\n": {"/etc/kubernetes"},
+		"":                {"/etc/kubernetes"},
+		"  files: none\n": {"/etc/kubernetes/pki/etcd"},
+		"  files: [/srv/encryption/config.yaml]\n":                              {"/etc/kubernetes", "/srv/encryption"},
+		"  files: kubeadm\n":                                                    {"/etc/kubernetes"},
 		"  files: [kubeadm, /srv/encryption/config.yaml, secrets/pki/ca.key]\n": {"/etc/kubernetes", "/srv/encryption"},
 	} {
 		file, text := written(t, base+files)
@@ -38,7 +40,7 @@ clusters:
 					mounted = append(mounted, at(mount, "mountPath").(string))
 				}
 			}
-			if files == "" && at(pod, "restartPolicy") != nil { // of a CronJob, which needs no renewed file
+			if strings.Contains(files, "none") && at(pod, "restartPolicy") != nil { // of a CronJob, which needs no renewed file
 				want = []string{"/etc/kubernetes/pki/etcd/ca.crt"}
 			}
 			if !slices.Equal(mounted, want) {
@@ -85,6 +87,48 @@ clusters:
 		}
 		if want := []string{c.mounts, c.mounts, c.ca}; !slices.Equal(mounts, want) {
 			t.Errorf("%s: the daemon, snapshot and prune mount %q, want %q", c.files, mounts, want)
+		}
+	}
+}
+
+// The path of etcd's CA shows the installer, whose keys the pod that takes encrypted backups has to read.
+func TestKeysAreMountedWithoutBeingNamed(t *testing.T) {
+	const (
+		base = `stores: {s3: {url: s3://backups/etcd?region=eu-central-1}}
+clusters:
+- name: c
+  endpoints: ["https://127.0.0.1:2379"]
+  stores: [s3]
+  jobs: {snapshot: {schedule: "@hourly"}}
+`
+		encrypted = "  encryption: {recipientsFiles: [secrets/age/recipients]}\n"
+		kubeadmCA = "/etc/kubernetes/pki/etcd/ca.crt"
+	)
+	found := map[string][]string{
+		"kubeadm": {"/etc/kubernetes/pki/ca.key", "/srv/at-rest/keys.yaml", "/etc/keys.yaml", "/etc/etcdha/keys.yaml"},
+	}
+
+	for _, c := range []struct{ ca, more, mounts string }{ // a node may lack a directory with a question mark
+		{kubeadmCA, encrypted, "/etc/kubernetes /srv/at-rest?"},
+		{kubeadmCA, encrypted + "  files: none\n", kubeadmCA},
+		{"/var/lib/rancher/k3s/server/tls/etcd/server-ca.crt", encrypted, "/etc/rancher/k3s? /etc/systemd/system? /var/lib/rancher/k3s/server"},
+		{"/var/lib/k0s/pki/etcd/ca.crt", encrypted, "/etc/k0s? /etc/systemd/system? /var/lib/k0s/etcd? /var/lib/k0s/pki"},
+		{"/etc/ssl/etcd/ssl/ca.pem", encrypted, "/etc/kubernetes /etc/ssl/etcd/ssl /srv/at-rest?"},
+		{"/srv/other-cluster/ca.crt", encrypted, "/srv/other-cluster/ca.crt"},
+		{"secrets/etcd/ca.crt", encrypted, ""},
+	} {
+		file, text := written(t, base+c.more+"  tls: {caFile: "+c.ca+"}\n")
+		m, err := manifest.CronJobs(file, text, manifest.Options{Image: image, FoundFiles: found})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := hostPaths(pods(objects(t, m))[0]); got != c.mounts {
+			t.Errorf("%s with %q: the pod mounts %q, want %q", c.ca, c.more, got, c.mounts)
+		}
+		warns := strings.Contains(strings.Join(m.Prepare(), "\n"), "The backups will lack /etc/keys.yaml")
+		if want := strings.Contains(c.mounts, "at-rest"); warns != want {
+			t.Errorf("%s with %q: a warning about the file that cannot be mounted: %t, want %t", c.ca, c.more, warns, want)
 		}
 	}
 }

@@ -82,6 +82,10 @@ type Options struct {
 	// OpenShift lets OpenShift assign the user and group IDs of non-root pods.
 	OpenShift bool
 
+	// FoundFiles has the paths for which each preset, such as "kubeadm", stands on this host. Pods that back up a preset also mount
+	// the directories of these paths, and start on a node that lacks them.
+	FoundFiles map[string][]string
+
 	// TTLSecondsAfterFinished and FailedJobsHistoryLimit set the Job and CronJob fields of the same names. If a field
 	// is nil, the chart's default applies.
 	TTLSecondsAfterFinished, FailedJobsHistoryLimit *int
@@ -124,7 +128,7 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	chart, err := newChart(o.Namespace, o.OpenShift, values)
+	chart, err := newChart(o, values)
 	if err != nil {
 		return nil, fmt.Errorf("render objects: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 // Manifest holds the rendered Kubernetes objects.
 type Manifest struct {
 	form     string // the workload in words, such as "a DaemonSet" or "CronJobs"
+	recovery []string
 	commands []string
 	warnings []string
 	objects  []string // YAML documents
@@ -20,6 +21,9 @@ type Manifest struct {
 // Prepare returns the shell commands that create the required Secrets from files next to the configuration. The
 // commands are followed by warnings, which begin with #.
 func (m *Manifest) Prepare() []string { return slices.Concat(m.commands, m.warnings) }
+
+// Recovery returns comments with the command that restores each cluster after its etcd is lost, and with what that command needs.
+func (m *Manifest) Recovery() []string { return m.recovery }
 
 // maxAnnotations is the Kubernetes limit on the total size of an object's annotations, in bytes.
 const maxAnnotations = 256 << 10
@@ -37,9 +41,12 @@ func tooLargeToApply(configMap string) ([]string, error) {
 		"use kubectl apply --server-side"}, nil
 }
 
-// YAML returns one YAML document per object. A comment at the top contains the commands and warnings from [Manifest.Prepare].
+// YAML returns one YAML document per object. A comment at the top contains the lines of [Manifest.Recovery] and [Manifest.Prepare].
 func (m *Manifest) YAML() ([]byte, error) {
 	var out bytes.Buffer
+	for _, line := range m.recovery {
+		fmt.Fprintln(&out, line)
+	}
 	fmt.Fprintf(&out, "# This manifest runs etcdha as %s. It contains no secret values, only references to them.\n", m.form)
 	for i, command := range m.commands {
 		if i == 0 {

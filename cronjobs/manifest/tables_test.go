@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // Helm cannot read the tables of the Go code: which jobs a CronJob can run, with their deadlines and keys, how much memory a run
@@ -73,6 +74,15 @@ func tables(t *testing.T) string {
 			DataDir     string `json:"dataDir"`
 		} `json:"defaults"`
 		Installers map[string]installerRow `json:"installers"`
+
+		Credentials map[string]string `json:"credentials"` // the usual variables, by the scheme of a store
+	}
+
+	content.Credentials = make(map[string]string)
+	for _, kind := range kinds.All {
+		if kind.Credentials.Usual != "" {
+			content.Credentials[kind.Scheme] = kind.Credentials.Usual
+		}
 	}
 
 	content.Installers = installers()
@@ -106,6 +116,8 @@ type installerRow struct {
 	Keys     string   `json:"keys"`               // their usual directory
 	CA       string   `json:"ca"`                 // of etcd, below that
 	Settings []string `json:"settings,omitempty"` // directories
+	Data     string   `json:"data,omitempty"`     // of etcd
+	Page     string   `json:"page"`
 	RunsEtcd bool     `json:"runsEtcd"`
 }
 
@@ -116,7 +128,7 @@ func installers() map[string]installerRow {
 		if !installer.IsWord(i.Word()) {
 			continue
 		}
-		r := installerRow{Keys: path.Dir(i.Keep[0]), RunsEtcd: i.RunsEtcd}
+		r := installerRow{Keys: path.Dir(i.Keep[0]), Data: i.DataDir, Page: i.Page, RunsEtcd: i.RunsEtcd}
 		r.CA = strings.TrimPrefix(cmp.Or(i.CACert, i.Mark), r.Keys)
 		if i.Config != "" {
 			r.Settings = []string{path.Dir(i.Config)}

@@ -105,10 +105,10 @@ etcdha snapshot save --store=` + store)
 	c.serves()
 
 	c.logf("kubeadm has reset the node, and the backup has the keys of the cluster")
-	cp1.must(`age-keygen -o key.txt; etcdha snapshot save --with-files=kubeadm --encrypt-to="$(age-keygen -y key.txt)" --store=` + store)
+	cp1.must(`age-keygen -o key.txt; etcdha snapshot save --encrypt-to="$(age-keygen -y key.txt)" --store=` + store)
 	cp1.must("kubeadm reset --force")
 	c.cutPower(all)
-	cp1.recovers("--identity=key.txt", "cp1: write the certificates", "No backup of the restored cluster was taken", "save --encrypt-to KEY --with-files kubeadm")
+	cp1.recovers("--identity=key.txt", "cp1: write the certificates", "No backup of the restored cluster was taken", "save --encrypt-to KEY")
 	c.isWhole(all, "kept", "later")
 	c.canUpgrade(cp1)
 }

@@ -78,7 +78,7 @@ func (o operator) keepsItsKeys() {
 		kept = append(kept, "same  /etc/kubernetes/pki/"+name+"\n")
 	}
 	o.sees("etcdha restore files latest"+cronJobStore, kept...)
-	o.sees(`etcdha snapshot save --store /var/backups/by-hand --recipients-file secrets/age/recipients.txt --with-files kubeadm
+	o.sees(`etcdha snapshot save --store /var/backups/by-hand --recipients-file secrets/age/recipients.txt
 etcdha restore files latest --store /var/backups/by-hand --identity secrets/age/identity.txt`, kept...)
 }
 

@@ -67,7 +67,7 @@ kubectl taint node cp2 CriticalAddonsOnly=true:NoExecute node-role.kubernetes.io
 
 	// The store is new, so only the data directory of the stopped member names the others.
 	o.types("etcdha cronjob manifest --store s3://backups/outage --schedule @yearly --image IMAGE --toleration dedicated=etcd " +
-		"--recipients-file recipients.txt --with-files kubeadm | kubectl apply -f -")
+		"--recipients-file recipients.txt | kubectl apply -f -")
 
 	cp1.eventually("kubectl --request-timeout=10s create configmap after-the-stop -o yaml --dry-run=client | kubectl apply -f -")
 	c.until("the load balancer has dropped cp2", func() error {

@@ -66,6 +66,9 @@ func createFile(name, text string) error {
 // such as k3s, with that installer's files on this host.
 func KeptFiles(list []string) (names, omitted []string, err error) {
 	for _, name := range list {
+		if name == installer.NoPreset {
+			continue
+		}
 		if !installer.IsWord(name) {
 			names = append(names, name)
 			continue

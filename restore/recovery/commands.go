@@ -145,9 +145,6 @@ func (v *View) saveArgs(h *Host) []string {
 	}
 
 	files := filter(v.WithFiles, func(name string) bool { return !slices.Contains(h.MissingFiles, name) })
-	if len(v.WithFiles) == 0 && v.Backup.Files {
-		files = []string{kubeadm.Word}
-	}
 	for _, name := range files {
 		if name != kubeadm.Word || h.Kubeadm.CA {
 			args = append(args, "--with-files="+name)

@@ -217,9 +217,6 @@ func (v *View) saveByHand() string {
 	if v.needsEncryption() && !v.ConfigEncrypts {
 		line += " --encrypt-to KEY"
 	}
-	if v.Backup.Files && len(v.WithFiles) == 0 {
-		line += " --with-files kubeadm"
-	}
 	if !v.ConfigEncrypts {
 		for _, name := range v.WithFiles {
 			line += " --with-files " + text.Quote(name)

@@ -71,6 +71,9 @@ func (i *Installer) Word() string { return strings.ToLower(i.Name) }
 // IsWord reports whether word is the lower-case name of an installer that has files to back up.
 func IsWord(word string) bool { return slices.Contains(Words(), word) }
 
+// NoPreset is the word in a list of files to back up that keeps a backup from adding the control plane's CAs and keys by itself.
+const NoPreset = "none"
+
 // Refusal returns the error for a command that would change what the installer manages.
 func (i *Installer) Refusal() error {
 	return fail.WithHint(fail.Unsafef("%s manages etcd on this host (detected from %s), so etcdha does not change etcd here", i.Name, i.Mark),

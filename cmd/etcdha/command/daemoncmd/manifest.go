@@ -19,7 +19,10 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/manifest"
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // manifestOptions are the flags of the commands that print Kubernetes objects.
@@ -82,8 +85,9 @@ etcdha cronjob manifest --pvc etcd-backups --schedule @daily --image IMAGE
 etcdha cronjob manifest --config etcdha.yaml --image IMAGE`,
 		Description: `With --schedule, the CronJob backs up the stacked etcd of a kubeadm cluster.
 --encrypt-to and --recipients-file encrypt the backups, which a bucket requires.
-The --keep flags add a daily CronJob that removes old backups. --time-zone
-applies both to the schedules and to the --keep flags.
+They then include the cluster's CAs and keys. The --keep flags add a daily
+CronJob that removes old backups. --time-zone applies both to the schedules and
+to the --keep flags.
 
 The pods read AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and similar
 variables from the Secret etcdha-store, if it exists.
@@ -265,6 +269,7 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	var err error
 	o.objects.Kind = manifest.Kind(o.kind)
 	o.objects.Tolerations = strings.Join(o.tolerations.Value(), ",")
+	o.objects.FoundFiles = foundFiles()
 	o.objects.DBSize, err = parseSize("db-size", o.dbSize)
 	if err != nil {
 		return err
@@ -292,12 +297,27 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	if dir := filepath.Dir(in.file.Path); hasCommands && dir != "." {
 		fmt.Fprintf(c.Stderr, "# To create the Secrets, run these commands in the directory %s:\n", dir)
 	}
-	for _, line := range append(m.Prepare(), in.warnings...) {
+	for _, line := range slices.Concat(m.Prepare(), in.warnings, m.Recovery()) {
 		fmt.Fprintln(c.Stderr, line)
 	}
 
 	_, err = console.DataWriter(c.Stdout).Write(data)
 	return err
+}
+
+// foundFiles returns the paths for which each preset stands on this host, with the targets of symlinks. On a control-plane node,
+// they show the files outside the usual directories, such as the configuration for encryption at rest.
+func foundFiles() map[string][]string {
+	found := make(map[string][]string)
+	for _, preset := range append(installer.Words(), kubeadm.Word) {
+		names, _, _ := host.KeptFiles([]string{preset}) // this host need not be a node
+		for _, name := range names {
+			if target, err := filepath.EvalSymlinks(name); err == nil {
+				found[preset] = append(found[preset], name, target)
+			}
+		}
+	}
+	return found
 }
 
 // parseSize returns the bytes of a size such as 8GiB, or 0 for "".

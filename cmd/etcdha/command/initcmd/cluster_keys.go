@@ -15,52 +15,43 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
-	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// keptPresets returns the names of the file presets, such as "kubeadm", whose files exist on this host and belong to the cluster.
-func keptPresets(ctx context.Context, own *etcdflags.Setup, cluster *snapshot.Cluster) []string {
-	words := []string{kubeadm.Word}
-	if i := own.Installer; i != nil && installer.IsWord(i.Word()) && own.Owner().Cluster == cluster.ID {
-		words = append(words, i.Word())
-	}
+// findFiles returns the entries for "files" in a new configuration: the presets, such as "kubeadm", and the paths for a
+// kube-apiserver that systemd runs. The paths are quoted for use in the configuration file.
+func findFiles(ctx context.Context, cluster *snapshot.Cluster) (presets, quoted []string) {
+	// reportKeys warns later if the backups lack keys.
+	found, _ := backup.Contents{}.FindClusterFiles(ctx, cluster.ID, option.EndpointsOf(cluster))
 
-	return slices.DeleteFunc(words, func(word string) bool {
-		_, _, err := host.KeptFiles([]string{word})
-		return err != nil || controlplane.CheckKeptFiles(ctx, []string{word}, cluster.ID, option.EndpointsOf(cluster)) != nil
-	})
-}
-
-// keptOfUnit returns the files to back up for this host's kube-apiserver, if systemd runs that apiserver and it uses the
-// given cluster. The paths are quoted for use in the configuration file.
-func keptOfUnit(ctx context.Context, cluster *snapshot.Cluster) (quoted []string) {
-	f := host.FindAPIServer()
-	if f == nil || f.Form == etcdservers.StaticPod || controlplane.CheckUses(ctx, f, cluster.ID, option.EndpointsOf(cluster)) != nil {
-		return nil
+	for _, entry := range found {
+		if !config.IsFilesWord(entry) {
+			quoted = append(quoted, strconv.Quote(strings.ReplaceAll(entry, "$", "$$")))
+		} else if _, _, err := host.KeptFiles([]string{entry}); err == nil {
+			presets = append(presets, entry)
+		}
 	}
-
-	for _, name := range host.EssentialFiles(f) {
-		quoted = append(quoted, strconv.Quote(strings.ReplaceAll(name, "$", "$$")))
-	}
-	return quoted
+	return presets, quoted
 }
 
 // missingKeys describes the cluster keys that a backup from this host would not contain, or returns "".
-func missingKeys(c config.Cluster) string {
-	return clusterkeys.Set(keptFiles(c).Keys()).Lacks()
+func missingKeys(ctx context.Context, c config.Cluster) string {
+	return clusterkeys.Set(keptFiles(ctx, c).Keys()).Lacks()
 }
 
 // keptFiles returns the files of this host that a backup of cluster c would include if it were taken now.
-func keptFiles(c config.Cluster) *snapshot.Files {
-	// A read error is ignored here, because the test backup that init takes reports the same error.
-	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles()
+func keptFiles(ctx context.Context, c config.Cluster) *snapshot.Files {
+	// Errors are ignored here, because the test backup that init takes reports the same errors.
+	contents := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}
+	files, _ := contents.ReadFiles()
+
+	if c.Encryption.Encrypts() {
+		files, _ = contents.AddClusterFiles(ctx, files, clusterID(ctx, c), c.Endpoints)
+	}
 	return cmp.Or(files, new(snapshot.Files))
 }
 
@@ -69,7 +60,7 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool
 	const advice = "the backups lack %s. Unless you keep copies elsewhere, "
 
 	for _, c := range f.Clusters {
-		lacks := missingKeys(c)
+		lacks := missingKeys(ctx, c)
 		if lacks == "" {
 			continue
 		}

@@ -212,8 +212,8 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 	}
 
 	set.Kubernetes = host.FindAPIServer() != nil || own.Installer != nil
-	presets := keptPresets(ctx, own, cluster)
-	set.Files = strings.Join(append(presets, keptOfUnit(ctx, cluster)...), ", ")
+	presets, paths := findFiles(ctx, cluster)
+	set.Files = strings.Join(append(presets, paths...), ", ")
 	set.Audit = len(presets) > 0 && members >= provision.AuditedNodes
 
 	s.ok("etcd", "%s, through %s", english.Plural(members, "member", ""), strings.Join(set.Etcd.Endpoints, ", "))

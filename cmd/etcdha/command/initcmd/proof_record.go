@@ -95,7 +95,7 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 	for _, c := range f.Clusters {
 		fmt.Fprintf(digest, "%v\n", clusterID(ctx, c))
 
-		files, _ := keptFiles(c).All() // cannot fail for an archive that was just created
+		files, _ := keptFiles(ctx, c).All() // cannot fail for an archive that was just created
 		for _, kept := range files {
 			fmt.Fprintf(digest, "%q %v %d:%d %q\n", kept.Name, kept.Mode, kept.UID, kept.GID, kept.Data)
 		}

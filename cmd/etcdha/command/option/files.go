@@ -76,5 +76,6 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to include in an encrypted backup; may be repeated. " +
-			"Instead of a file, name an installer (kubeadm, " + text.Or(installer.Words()) + ") to include its CAs, private keys and configuration"}
+			"Instead of a file, name an installer (kubeadm, " + text.Or(installer.Words()) + ") to include its CAs, private keys " +
+			"and configuration. On a control-plane node, these are included anyway, unless you pass none"}
 }

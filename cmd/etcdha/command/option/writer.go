@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -44,6 +46,9 @@ func (s Settings) NewWriter(c *cmdline.Call, typed []string) (*Writer, error) {
 		return w, nil
 	}
 
+	if slices.Contains(w.contents.Files, installer.NoPreset) {
+		typed = append(slices.Clone(typed), installer.NoPreset)
+	}
 	w.contents.Files = typed
 	first := w.contents
 	first.Level = slog.LevelInfo
@@ -81,7 +86,8 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 // Save calls [snapshot.Save]. It adds files from this host to the backup, and also the daemon's configuration and secrets.
 // clientURLs are the endpoints of the cluster that s.Member belongs to.
 func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, clientURLs []string) (*snapshot.Saved, error) {
-	if !w.areTyped && (len(s.Catalogs) == 0 || s.Seal.Recipients == nil) {
+	isEncrypted := len(s.Catalogs) > 0 && s.Seal.Recipients != nil
+	if !w.areTyped && !isEncrypted {
 		return snapshot.Save(ctx, s)
 	}
 
@@ -99,6 +105,13 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, clientURLs []
 		return nil, fmt.Errorf("--with-files: %w", filesErr)
 	}
 
+	var lacks error
+	if isEncrypted {
+		contents := w.contents
+		contents.Log = s.Log
+		s.Files, lacks = contents.AddClusterFiles(ctx, s.Files, s.Member.Status.Header.ClusterId, clientURLs)
+	}
+
 	// Add an encrypted copy of the daemon's configuration and secrets to the backup. This can fail if the command encrypts
 	// to different public keys than the configuration file does. The backup is then saved without that copy.
 	s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients)
@@ -107,6 +120,10 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, clientURLs []
 	}
 
 	saved, err := snapshot.Save(ctx, s)
+	if saved != nil && lacks != nil {
+		s.Log.Warn(backup.LacksKeys, "error", lacks,
+			"hint", "take the backup as a user who can read them, such as root. If you keep them elsewhere: snapshot save --with-files none")
+	}
 	switch {
 	case saved == nil || filesErr == nil:
 	case fails:

@@ -16,8 +16,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -129,7 +127,7 @@ func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 // absolutePaths makes the paths among the --with-files values absolute, so that they work from any directory.
 func absolutePaths(files []string) (all []string, err error) {
 	for _, name := range files {
-		if name != kubeadm.Word && !installer.IsWord(name) {
+		if !config.IsFilesWord(name) {
 			if name, err = filepath.Abs(name); err != nil {
 				return nil, err
 			}

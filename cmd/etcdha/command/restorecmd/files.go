@@ -69,7 +69,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		if earlier := source.WithKeys(ctx, src.Catalog, b); earlier != nil {
 			return "unless the CAs were replaced since: etcdha restore files " + earlier.ID + " --apply" + o.source.Store.Repeat(c)
 		}
-		return "to include them in new backups, use snapshot save --with-files"
+		return "to include them in new backups, encrypt these, and take them as root on a control-plane node"
 	}
 	if b.Files == nil {
 		return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID), "%s", elsewhere())

@@ -55,6 +55,7 @@ file, such as password and passwordFile, override each other.
 {{/*
 The cluster of (list defaults cluster) with its defaults filled in, as JSON. A section overrides that of the defaults key by
 key, except zones, whose keys are names of members. The added key installer is also for jobs that do not read the key files.
+The added key implied has the presets that were added to files.
 */}}
 {{- define "etcdha.cluster" -}}
 {{- /* Other templates read these sections, so every cluster has them. */ -}}
@@ -66,6 +67,10 @@ key, except zones, whose keys are names of members. The added key installer is a
 {{- $above := get $own $key | default dict -}}
 {{- $_ := set $cluster $key (include (eq $key "jobs" | ternary "etcdha.jobs" "etcdha.section") (list $below $above) | fromJson) -}}
 {{- end -}}
+{{- end -}}
+{{- $_ := set $cluster "implied" (include "etcdha.impliedPresets" $cluster | splitList " " | compact) -}}
+{{- with $cluster.implied -}}
+{{- $_ := set $cluster "files" (concat (include "etcdha.keptEntries" $cluster | splitList "\n" | compact) .) -}}
 {{- end -}}
 {{- set $cluster "installer" (include "etcdha.installer" $cluster) | toJson -}}
 {{- end -}}

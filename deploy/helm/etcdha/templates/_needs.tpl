@@ -186,5 +186,6 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- if ne $kind "CronJob" -}}{{- $server = include "etcdha.server" (list $config $hostNetwork) | fromJson -}}{{- end -}}
 {{- dict "kind" $kind "spool" $spool "variables" ($variables | uniq | sortAlpha) "secrets" $secrets "readable" $readable "writable" $writable "data" $data "files" $alone
       "stores" $stores "clusterDNS" $clusterDNS "nodeDNSFor" $nodeDNSFor "asRoot" $asRoot
-      "optional" $kept.optional "otherOwners" $otherOwners "etcdNodes" $etcdNodes "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
+      "optional" $kept.optional "unmounted" $kept.unmounted
+      "otherOwners" $otherOwners "etcdNodes" $etcdNodes "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
 {{- end -}}

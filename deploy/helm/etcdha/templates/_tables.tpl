@@ -60,6 +60,8 @@
       "settings": [
         "/etc/k0s"
       ],
+      "data": "/var/lib/k0s/etcd",
+      "page": "docs/k0s.md",
       "runsEtcd": true
     },
     "k3s": {
@@ -68,11 +70,14 @@
       "settings": [
         "/etc/rancher/k3s"
       ],
+      "data": "/var/lib/rancher/k3s/server/db/etcd",
+      "page": "docs/k3s.md",
       "runsEtcd": true
     },
     "kubespray": {
       "keys": "/etc/ssl/etcd/ssl",
       "ca": "/ca.pem",
+      "page": "docs/kubespray.md",
       "runsEtcd": false
     },
     "rke2": {
@@ -81,8 +86,14 @@
       "settings": [
         "/etc/rancher/rke2"
       ],
+      "data": "/var/lib/rancher/rke2/server/db/etcd",
+      "page": "docs/k3s.md",
       "runsEtcd": true
     }
+  },
+  "credentials": {
+    "azblob": "AZURE_STORAGE_CONNECTION_STRING, or AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_KEY",
+    "s3": "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY"
   }
 }
 {{- end -}}

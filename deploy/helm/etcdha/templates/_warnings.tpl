@@ -6,6 +6,9 @@
 {{- if and $needs.onHost (include "etcdha.openShift" .) -}}
 {{- $lines = printf "%s\nThe pods use their node. To allow that: oc -n %s adm policy add-scc-to-user privileged -z %s" $lines .Release.Namespace (include "etcdha.name" .) -}}
 {{- end -}}
+{{- range $needs.unmounted -}}
+{{- $lines = printf "%s\nThe backups will lack %s. Move it into a directory of its own, or use the chart with keptFiles." $lines . -}}
+{{- end -}}
 {{- with (.Values.credentials).secret -}}
 {{- $lines = printf "The pods read the store's credentials from the Secret %s/%s.%s" $.Release.Namespace . $lines -}}
 {{- end -}}
@@ -22,8 +25,11 @@
 {{- else -}}
 {{- $lines = print $lines (include "etcdha.dnsWarnings" $needs) -}}
 {{- end -}}
-{{- range splitList "\n" $lines | compact | uniq -}}# {{ . }}{{ "\n" }}{{- end -}}
+{{- range splitList "\n" $lines | compact | uniq -}}{{ include "etcdha.comment" . }}{{- end -}}
 {{- end -}}
+
+{{/* A text as a line of comment. Besides \n, YAML has other line breaks, and forbids control characters. */}}
+{{- define "etcdha.comment" -}}# {{ regexReplaceAll "[\\pC\\p{Zl}\\p{Zp}\\x{FFFE}\\x{FFFF}]" . "?" }}{{ "\n" }}{{- end -}}
 
 {{/* Of (list $ needs), with the needs of all pods. */}}
 {{- define "etcdha.storeWarnings" -}}
