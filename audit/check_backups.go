@@ -212,12 +212,21 @@ func judgeTried(o *observation, r *Result) {
 	}
 }
 
+// copyLine returns the command that copies the backups to a bucket. It encrypts them if they are not encrypted yet.
+func (o *observation) copyLine(bucket string) string {
+	line := "etcdha snapshot copy --all --to " + bucket
+	if slices.ContainsFunc(o.stores, func(s store) bool { return s.decryption != nil }) {
+		return line
+	}
+	return line + " --encrypt-to KEY"
+}
+
 func judgeElsewhere(o *observation, r *Result) {
 	if !o.hasBackups(r) {
 		return
 	}
 
-	const remedy = "etcdha snapshot copy --all --to s3://BUCKET/PREFIX"
+	remedy := o.copyLine("s3://BUCKET/PREFIX")
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
@@ -279,7 +288,7 @@ func judgeLocked(o *observation, r *Result) {
 	}
 
 	if r.Verdict == Passed {
-		r.warn("etcdha snapshot copy --all --to 's3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'",
+		r.warn(o.copyLine("'s3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'"),
 			"all current backups are in directories, where they cannot be locked against deletion")
 	}
 }

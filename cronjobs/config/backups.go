@@ -42,7 +42,7 @@ func (e Encryption) RecipientFlags() []string {
 
 func (e *Encryption) shape() *shape {
 	return &shape{"encryption", []key{
-		list("recipients", &e.Recipients, orNone(recipientOf(new(seal.Recipients)))),
+		e.recipients(),
 		files("recipientsFiles", &e.RecipientsFiles),
 		text("recoveryRecipient", &e.RecoveryRecipient, recipientOf(new(seal.Recipients))),
 		files("identityFiles", &e.IdentityFiles),
@@ -65,27 +65,30 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 	}
 }
 
-// orNone makes a reader of public keys also accept [seal.NoRecipients].
-func orNone(read func(*reader, value) string) func(*reader, value) string {
-	return func(r *reader, v value) string {
+// recipients defines the key "recipients". Its item [seal.NoRecipients] sets AllowsPlain, and is left out of Recipients.
+func (e *Encryption) recipients() key {
+	readKey := recipientOf(new(seal.Recipients))
+	k := list("recipients", &e.Recipients, func(r *reader, v value) string {
 		if v.text == seal.NoRecipients {
+			e.AllowsPlain = true
 			return v.text
 		}
-		return read(r, v)
+		return readKey(r, v)
+	})
+
+	readList := k.read
+	k.read = func(r *reader, from section) bool {
+		isGiven := readList(r, from)
+		e.Recipients = slices.DeleteFunc(e.Recipients, func(item string) bool { return item == seal.NoRecipients })
+		return isGiven
 	}
+	return k
 }
 
-// checkRecipients turns [seal.NoRecipients] into AllowsPlain, and refuses it beside a public key.
+// checkRecipients refuses [seal.NoRecipients] beside a public key.
 func (r *reader) checkRecipients(e *Encryption) {
-	i := slices.Index(e.Recipients, seal.NoRecipients)
-	if i < 0 {
-		return
-	}
-
-	e.AllowsPlain = true
-	e.Recipients = slices.Delete(e.Recipients, i, i+1)
-	if e.Encrypts() {
-		r.reject(r.values[&e.Recipients][i], "none turns off encryption, but the cluster also has public keys",
+	if e.AllowsPlain && e.Encrypts() {
+		r.reject(r.values[&e.Recipients][0], "none turns off encryption, but the cluster also has public keys",
 			"remove none, or remove the other recipients and recipientsFiles")
 	}
 }

@@ -81,6 +81,7 @@ clusters:
     certFile: %[3]s/etcd/healthcheck-client.crt
     keyFile: %[3]s/etcd/healthcheck-client.key
   stores: [s3]
+  encryption: {recipients: [none]}
   keep: {last: 6}
   jobs:
     snapshot: {schedule: "@every 3s"}

@@ -16,7 +16,8 @@ func TestAChangeGivesUpOnAHungStore_long(t *testing.T) {
 	c, config := e2etest.StartCluster(t, "37", 1), filepath.Join(t.TempDir(), "config.yaml")
 	e2etest.WriteFile(t, config, fmt.Sprintf(`
 stores: {s: {url: "s3://backups/etcd?region=us-east-1&endpoint=http://%s&path-style=true", accessKey: tester, secretKey: testertester}}
-clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@daily"}}}]
+clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], encryption: {recipients: [none]},
+  jobs: {snapshot: {schedule: "@daily"}}}]
 `, e2etest.SilentServer(t), c.EndpointList(), c.TLSKeys()))
 
 	_, log, code := e2etest.Etcdha(t, "member", "add", "m2", "--learner", "--peer-urls=https://127.0.0.1:9", "--config", config)
@@ -36,7 +37,8 @@ func TestAChangeGivesUpOnAStoreWhoseWritesHang_long(t *testing.T) {
 
 	config := filepath.Join(t.TempDir(), "config.yaml")
 	e2etest.WriteFile(t, config, fmt.Sprintf(`{stores: {s: {url: %q}},
-  clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], jobs: {snapshot: {schedule: "@daily"}}}]}`,
+  clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], encryption: {recipients: [none]},
+  jobs: {snapshot: {schedule: "@daily"}}}]}`,
 		proxy.URL("backups", "etcd"), c.EndpointList(), c.TLSKeys()))
 
 	_, log, code := e2etest.Etcdha(t, "member", "add", "m2", "--learner", "--peer-urls=https://127.0.0.1:9", "--config", config)

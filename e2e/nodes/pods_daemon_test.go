@@ -42,15 +42,15 @@ func (o operator) configuresFromManual(heading string) string {
 	o.write(o.dir+"/secrets/etcd-store/access-key", s3Key)
 	o.write(o.dir+"/secrets/etcd-store/secret-key", s3Key)
 	o.write("/root/.aws/credentials", fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %[1]s\n", s3Key))
-	return fmt.Sprintf("--store '%s' --cluster production", url)
+	o.makesAgeKeys("secrets/production-age")
+	return fmt.Sprintf("--store '%s' --cluster production --identity secrets/production-age/identity.txt", url)
 }
 
 // runsDaemonSet runs the daemon as root beside a stacked etcd, and runs commands in its pod.
 func (o operator) runsDaemonSet() {
 	o.t.Helper()
 	const heading = "Run a DaemonSet for stacked etcd"
-	store := o.configuresFromManual(heading) + " --identity secrets/production-age/identity.txt"
-	o.makesAgeKeys("secrets/production-age")
+	store := o.configuresFromManual(heading)
 	o.sees(o.manual(heading)[0], `daemon set "etcdha" successfully rolled out`)
 	o.verifiesAndRehearses("kube-system", "daemonset/etcdha", store)
 	o.sees("kubectl -n kube-system logs daemonset/etcdha", "this instance is active")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // offersStores creates a claim, and a Service for the S3 server of w1. The lab has no CoreDNS, so dnsmasq resolves its name.
@@ -59,20 +60,24 @@ AWS_ENDPOINT_URL=http://%s:9000
 AWS_EC2_METADATA_DISABLED=true
 `, s3Key, o.cluster.node("w1").address))
 	o.follows("Schedule backups with a CronJob")
-	o.types("etcdha snapshot verify latest" + o.bucket())
+	o.sees("etcdha restore files latest --identity etcdha-key"+o.bucket(), "same  /etc/kubernetes/pki/ca.key")
 	o.removesCronJobs()
-	o.typesExample(manual.Examples(o.t, "README.md")[0])
+
+	o.types("rm etcdha-key etcdha-key.pub")
+	for _, example := range manual.Examples(o.t, "README.md") {
+		o.typesExample(example)
+	}
 	o.removesCronJobs()
 }
 
-// savesThroughAService adds an encrypted backup to the bucket of runsOneLine, and runs the job prune there.
+// savesThroughAService adds a backup to the bucket of runsOneLine, and runs the job prune there.
 func (o operator) savesThroughAService() {
 	o.t.Helper()
-	o.makesAgeKeys(".")
+	o.types("rm -f etcdha-key etcdha-key.pub; " + snapshot.NewKeyCommand)
 	o.follows("Save to S3 in the cluster")
-	o.types(strings.Replace(o.manual("Save to S3 in the cluster")[0], "--image", "--recipients-file recipients.txt --keep-last 1 --image", 1))
+	o.types(strings.Replace(o.manual("Save to S3 in the cluster")[0], "--image", "--keep-last 1 --image", 1))
 	o.completes("snapshot", "prune")
-	o.types("etcdha snapshot verify latest --identity identity.txt" + o.bucket())
+	o.types("etcdha snapshot verify latest --identity etcdha-key" + o.bucket())
 	o.cluster.node("w1").must("ls /var/lib/s3/backups/etcd/default/*/snapshots/*/db.zst.age")
 	o.removesCronJobs()
 }

@@ -11,7 +11,7 @@ func (o operator) savesDespiteAFailedNode() {
 	c := o.cluster
 	cp1, cp2, cp3 := o.node, c.boot("cp2"), c.boot("cp3")
 	o.makesAgeKeys(".")
-	o.types("etcdha cronjob manifest --store s3://backups/slots --schedule '* * * * *' --image IMAGE | " +
+	o.types("etcdha cronjob manifest --store s3://backups/slots --schedule '* * * * *' --encrypt-to none --image IMAGE | " +
 		"sed 's/^  schedule:/  suspend: true\\n&/' | kubectl apply -f -")
 
 	c.join(cp2, cp1)

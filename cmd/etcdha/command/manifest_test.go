@@ -31,6 +31,7 @@ clusters:
 - name: production
   endpoints: ["https://192.0.2.21:2379"]
   stores: [s3]
+  encryption: {recipients: [none]}
   jobs: {snapshot: {schedule: "@hourly"}}
 `
 

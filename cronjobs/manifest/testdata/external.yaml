@@ -19,6 +19,7 @@ clusters:
       keyFile: secrets/staging-etcd/tls.key
     auth: {user: backup, password: "${STAGING_PASSWORD}"}
     stores: [s3]
+    encryption: {recipients: [none]}
     jobs:
       snapshot: {schedule: "*/15 * * * *"}
       rehearse: {schedule: "0 4 * * 0", deadline: 1d12h}

@@ -7,6 +7,7 @@ defaults:
     certFile: secrets/fleet-etcd/tls.crt
     keyFile: secrets/fleet-etcd/tls.key
   stores: [s3]
+  encryption: {recipients: [none]}
   keep: {daily: 14}
   rehearsal: {members: 1}
   jobs:

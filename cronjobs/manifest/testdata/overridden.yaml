@@ -33,7 +33,7 @@ clusters:
     auth: {passwordFile: secrets/production-etcd/password}
     zones: {m1: a}
     stores: [s3]
-    encryption: {recipientsFiles: [], identityFiles: []}
+    encryption: {recipients: [none], recipientsFiles: [], identityFiles: []}
     rehearsal: {members: 1}
     jobs:
       timeZone: UTC
