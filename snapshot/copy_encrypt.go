@@ -117,7 +117,7 @@ func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, ke
 		keys = []ed25519.PublicKey{key.Public().(ed25519.PublicKey)}
 	}
 	if err := checkSignature(keys, manifest, signature); err != nil {
-		return nil, fail.WithHint(err, "pass the signer's public key with --verify-key")
+		return nil, fail.ReplaceHint(err, "pass the signer's public key with --verify-key")
 	}
 	return key, nil
 }

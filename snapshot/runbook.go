@@ -3,6 +3,8 @@ package snapshot
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +28,30 @@ func (c *Catalog) AddRunbook(ctx context.Context, b *Backup, markdown []byte) er
 	}
 	return nil
 }
+
+// The signature of a runbook is a comment in its last line, and covers the text before it.
+const runbookSignatureStart, runbookSignatureEnd = "\n<!-- signature: ", " -->\n"
+
+// SignRunbook returns a recovery guide with its signature. Without a key, it returns the guide unchanged.
+func SignRunbook(markdown []byte, key ed25519.PrivateKey) []byte {
+	if key == nil {
+		return markdown
+	}
+	return fmt.Appendf(nil, "%s%s%x%s", markdown, runbookSignatureStart, ed25519.Sign(key, markdown), runbookSignatureEnd)
+}
+
+// checkRunbook returns a stored guide without its signature, which it checks if the catalog has verify keys.
+func (c *Catalog) checkRunbook(stored []byte) ([]byte, error) {
+	markdown, rest, _ := bytes.Cut(stored, []byte(runbookSignatureStart))
+	signature, _ := hex.DecodeString(strings.TrimSuffix(string(rest), runbookSignatureEnd)) // an invalid signature fails below
+	if len(c.VerifyKeys) > 0 && checkSignature(c.VerifyKeys, markdown, signature) != nil {
+		return nil, ErrUnsignedRunbook
+	}
+	return markdown, nil
+}
+
+// ErrUnsignedRunbook means that the newest stored recovery guide lacks a required signature.
+var ErrUnsignedRunbook = errors.New("the newest runbook in the store is not signed by any of the given keys")
 
 // Runbook returns the newest recovery guide that is stored with a backup, or [storage.ErrNotExist]. It skips backups that
 // are wrongly dated in the future. It also skips backups that seem to have lost data, because following their guides would
@@ -53,7 +79,12 @@ func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 		defer r.Close()
-		return io.ReadAll(io.LimitReader(r, maxSmallObject))
+
+		stored, err := io.ReadAll(io.LimitReader(r, maxSmallObject))
+		if err != nil {
+			return nil, err
+		}
+		return c.checkRunbook(stored)
 	}
 
 	return nil, fmt.Errorf("runbook of %s: %w", c.Cluster, storage.ErrNotExist)

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/pem"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // A manifest's signature is a separate 64-byte object. It covers the stored bytes of the manifest and uses pure Ed25519
@@ -16,12 +18,21 @@ import (
 
 // ReadSignKey reads an unencrypted Ed25519 private key in PKCS #8 form from a PEM file.
 func ReadSignKey(name string) (ed25519.PrivateKey, error) {
-	der, err := readKey(name, textfile.PrivateKey)
+	data, err := readKeyFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return ParseSignKey(name, data)
+}
+
+// ParseSignKey is like [ReadSignKey], for the content of a file.
+func ParseSignKey(name string, data []byte) (ed25519.PrivateKey, error) {
+	blocks, err := findKeys(name, data, textfile.PrivateKey)
 	if err != nil {
 		return nil, err
 	}
 
-	parsed, err := x509.ParsePKCS8PrivateKey(der)
+	parsed, err := x509.ParsePKCS8PrivateKey(blocks[0])
 	if err != nil {
 		return nil, invalidKeyError(name, "PKCS #8 private key")
 	}
@@ -34,34 +45,64 @@ func ReadSignKey(name string) (ed25519.PrivateKey, error) {
 
 // ReadVerifyKey reads an Ed25519 public key in SubjectPublicKeyInfo form from a PEM file.
 func ReadVerifyKey(name string) (ed25519.PublicKey, error) {
-	der, err := readKey(name, textfile.PublicKey)
+	all, err := ReadVerifyKeys(name)
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// ReadVerifyKeys reads all Ed25519 public keys in a PEM file or in the file of a recovery key. It returns at least one.
+func ReadVerifyKeys(name string) ([]ed25519.PublicKey, error) {
+	data, err := readKeyFile(name)
 	if err != nil {
 		return nil, err
 	}
 
-	parsed, err := x509.ParsePKIXPublicKey(der)
+	isPEM := bytes.Contains(data, []byte("-----BEGIN"))
+	if all, _ := seal.FindVerifyKeys(textfile.Decode(data)); len(all) > 0 && !isPEM {
+		return all, nil
+	}
+
+	blocks, err := findKeys(name, data, textfile.PublicKey)
 	if err != nil {
-		return nil, invalidKeyError(name, "public key")
+		return nil, err
 	}
-	key, ok := parsed.(ed25519.PublicKey)
-	if !ok {
-		return nil, invalidKeyError(name, "Ed25519 public key")
+
+	var all []ed25519.PublicKey
+	for _, der := range blocks {
+		parsed, err := x509.ParsePKIXPublicKey(der)
+		if err != nil {
+			return nil, invalidKeyError(name, "public key")
+		}
+		key, ok := parsed.(ed25519.PublicKey)
+		if !ok {
+			return nil, invalidKeyError(name, "Ed25519 public key")
+		}
+		all = append(all, key)
 	}
-	return key, nil
+	return all, nil
 }
 
-func readKey(name, kind string) ([]byte, error) {
+func readKeyFile(name string) ([]byte, error) {
 	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("read key: %w", err))
 	}
+	return data, nil
+}
 
+// findKeys returns the keys of one kind in a file, in DER. It returns at least one.
+func findKeys(name string, data []byte, kind string) (all [][]byte, _ error) {
 	found, err := textfile.FindPEM(name, data, kind)
 	if err != nil {
 		return nil, fail.WithHint(err, "%s", keyHint)
 	}
-	block, _ := pem.Decode(found)
-	return block.Bytes, nil
+
+	for block, rest := pem.Decode(found); block != nil; block, rest = pem.Decode(rest) {
+		all = append(all, block.Bytes)
+	}
+	return all, nil
 }
 
 const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out sign.pem, " +
@@ -72,8 +113,13 @@ func invalidKeyError(name, want string) error {
 	return fail.WithHint(fail.Usagef("%s is not a valid %s", name, want), "%s", keyHint)
 }
 
-// errUnsigned means that a signature is required and missing.
-var errUnsigned = errors.New("manifest is not signed")
+const unsignedHint = "anybody who can write to the store can forge such a backup; if you know that it is yours, add --verify-key none"
+
+// Errors for a required signature that is missing, or that is not valid.
+var (
+	errUnsigned       = fail.WithHint(errors.New("manifest is not signed"), unsignedHint)
+	errWrongSignature = fail.WithHint(fail.Verificationf("manifest is not signed by any of the given keys"), unsignedHint)
+)
 
 // checkSignature checks that one of the keys has signed the manifest.
 func checkSignature(keys []ed25519.PublicKey, manifest, signature []byte) error {
@@ -82,5 +128,5 @@ func checkSignature(keys []ed25519.PublicKey, manifest, signature []byte) error 
 			return nil
 		}
 	}
-	return fail.Verificationf("manifest is not signed by any of the given keys")
+	return errWrongSignature
 }

@@ -150,7 +150,7 @@ func (in *Installation) omitPrograms() (omitted []string) {
 	return omitted
 }
 
-const needsSignature = ", which is restored only with --verify-key: add it to the configuration by hand"
+const needsSignature = ", which is restored only from a backup with a verified signature: add it to the configuration by hand"
 
 // omitDirectories removes the directory stores that the saved configuration names but the host's configuration does not. It is
 // needed if the saved configuration is unsigned, and so could be forged. "etcdha init" makes the service user the owner of each

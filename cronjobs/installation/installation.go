@@ -12,6 +12,7 @@ package installation
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"fmt"
 	"path"
 
@@ -86,6 +87,19 @@ func (in *Installation) KeptFiles() []string { return texts(get(in.cluster(), "f
 // Signs reports whether the installation is configured to sign backups.
 func (in *Installation) Signs() bool {
 	return textOf(get(in.cluster(), "encryption", "signKeyFile")) != ""
+}
+
+// SignKey returns the signing key in the installation of a backup. It returns nil if there is none, or if identities lacks
+// the recovery key.
+func SignKey(b *snapshot.Backup, identities *seal.Identities) ed25519.PrivateKey {
+	in, err := open(b.Manifest, identities)
+	if err != nil {
+		return nil
+	}
+
+	name := textOf(get(in.cluster(), "encryption", "signKeyFile"))
+	key, _ := snapshot.ParseSignKey(name, in.Secrets[name])
+	return key
 }
 
 // Config returns the configuration both as YAML and in parsed form. Call [Installation.Fit] first.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/restore/runbook"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // addRunbooks saves a recovery runbook next to the new backup in each store, unless the backup is suspicious. Failures
@@ -35,7 +36,7 @@ func (s *snapshotRun) addRunbooks(ctx context.Context) {
 		if err := own.Write(&markdown); err != nil {
 			return struct{}{}, err
 		}
-		return struct{}{}, k.AddRunbook(ctx, k.backup, markdown.Bytes())
+		return struct{}{}, k.AddRunbook(ctx, k.backup, snapshot.SignRunbook(markdown.Bytes(), s.signKey))
 	}))
 	if err := errors.Join(failed...); err != nil {
 		s.Log.Warn("cannot save the runbook to a store", "error", err)

@@ -32,6 +32,8 @@ func TestAnAdministratorWhoHasLeftReadsNoNewBackup(t *testing.T) {
 	old := n.save()
 	n.prepare("mv etcdha-recovery-key.txt " + formerKeys)
 
+	oldSignKey := e2etest.ReadFile(t, filepath.Join(n.dir, "etc/secrets/etcdha/sign-key"))
+
 	successor := e2etest.AddS3User(t, n.server)
 	placeholders := []string{"=KEY", "=" + successor.AccessKey, "=SECRET", "=" + successor.SecretKey}
 	for _, step := range linkedSteps(t, heading) {
@@ -53,6 +55,34 @@ func TestAnAdministratorWhoHasLeftReadsNoNewBackup(t *testing.T) {
 	expect.Equal(t, "the old keys read a new backup", n.formerKeysRead(fresh), false)
 	expect.Equal(t, "the old keys read an old backup", n.formerKeysRead(old), true)
 	n.prepare("etcdha restore rehearse " + old)
+
+	signKey := e2etest.ReadFile(t, filepath.Join(n.dir, "etc/secrets/etcdha/sign-key"))
+	expect.Equal(t, "the signing key is the old one", slices.Equal(signKey, oldSignKey), false)
+	n.prepare("etcdha snapshot verify " + old + " --verify-key etcdha-recovery-key.txt")
+}
+
+func TestAnUnsignedSetupBeginsToSign(t *testing.T) {
+	rounds.FullOnly(t)
+	t.Parallel()
+
+	// Leave what init wrote before it signed, with a store that has only unsigned backups.
+	n := newNode(t)
+	n.prepare("sed -i '/signKeyFile/d; /verifyKeyFiles/d; s|backups/etcd|backups/unsigned|' /etc/etcdha/config.yaml && " +
+		"rm /etc/etcdha/secrets/etcdha/sign-key /etc/etcdha/secrets/etcdha/verify-key && " +
+		"grep -v 'verify key' etcdha-recovery-key.txt >saved.txt && rm etcdha-recovery-key.txt && cp /etc/etcdha/config.yaml etc/old.yaml")
+	old := n.save()
+
+	n.prepare(blocks(t, keysPage, "Begin to sign", "FILE --hosts cp2,cp3", "saved.txt")[0])
+
+	n.prepare("etcdha restore rehearse " + old + " --identity saved.txt")
+	n.prepare("etcdha daemon --once verify --leader-elect=false")
+	n.pruneToTheNewest()
+	expect.Equal(t, "the old backup is kept", slices.Contains(idsOf(n.backups()), old), false)
+
+	n.etcd.Put(t, "key", "forged")
+	n.prepare("etcdha snapshot save --config etc/old.yaml")
+	printed, code := n.run("etcdha snapshot get latest db --config etc/old.yaml --identity saved.txt")
+	e2etest.ExpectExit(t, code, 10, printed)
 }
 
 // This test shows why the manual asks for more than a new recovery key.
@@ -116,7 +146,7 @@ func (n *node) formerKeysRead(id string) bool {
 	n.prepare("etcdha snapshot copy " + id + " --to copy")
 
 	printed, code := n.run("etcdha snapshot get " + id + " " + filepath.Join(n.t.TempDir(), "db") +
-		" --config /dev/null --store copy --identity " + formerKeys)
+		" --config /dev/null --store copy --verify-key none --identity " + formerKeys)
 	if code != 0 {
 		expect.Contains(n.t, printed, "the given identity does not match")
 	}

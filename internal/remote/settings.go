@@ -31,6 +31,9 @@ type Backups struct {
 	CacheDir   string // a directory on the remote host for fetched snapshots, or ""
 
 	AllowsPlain bool // the user has chosen unencrypted backups
+
+	// AcceptsUnsigned turns off the check of signatures, even if the identities name verify keys.
+	AcceptsUnsigned bool
 }
 
 // A Store is the location of backups, with the credentials to access it. If it has no credentials, the credentials in the

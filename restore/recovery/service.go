@@ -26,16 +26,22 @@ type Installation struct {
 
 // useInstallation takes the settings for new backups from the old backup, unless the local configuration provides them.
 func (v *View) useInstallation() {
-	if v.Backup == nil || v.Backup.Installation == nil || v.ConfigEncrypts {
+	if v.Backup == nil || v.Backup.Installation == nil {
 		return
 	}
 
 	kept := v.Backup.Installation
+	if kept.Signs { // snapshot save finds the signing key in the same installation
+		v.LacksSignKey = false
+	}
+	if v.ConfigEncrypts {
+		return
+	}
+
 	v.WithFiles = kept.Files
 	if !v.CanEncrypt && len(kept.Recipients) > 0 {
 		v.CanEncrypt = true
 		v.recipients = kept.Recipients
-		v.LacksSignKey = v.LacksSignKey || kept.Signs && !v.CanSign
 	}
 }
 

@@ -61,7 +61,6 @@ type Options struct {
 
 	RestoreID    string // makes the IDs of an emptied etcd for Events unique
 	CanEncrypt   bool   // whether a new backup can be encrypted
-	CanSign      bool   // whether a new backup can be signed
 	LacksSignKey bool   // backups must be signed, but the signing key is missing
 	LacksKey     bool   // a configured key for new backups cannot be read
 

@@ -98,6 +98,9 @@ func (c *Cluster) writeSettings(w io.Writer) {
 		fmt.Fprint(w, "If the file named by `ETCDHA_IDENTITY` is missing on a host (for example, on a new host), "+
 			"set the variable to the path of the recovery key file.\n\n")
 	}
+	if len(c.valuesOf("IDENTITY")) > 0 && len(c.valuesOf("VERIFY_KEY")) > 0 {
+		fmt.Fprint(w, "If the keys for signatures are missing too, set `ETCDHA_VERIFY_KEY` to the same file, and unset `ETCDHA_SIGN_KEY`.\n\n")
+	}
 
 	fmt.Fprint(w, "On each host, as root:\n\n")
 	for _, setting := range slices.Concat(c.Connection, c.Store) {

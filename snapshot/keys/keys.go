@@ -58,11 +58,11 @@ func Identities(files Option, passphrase seal.Passphrase) (*seal.Identities, err
 func Verify(files []string) ([]ed25519.PublicKey, error) {
 	var all []ed25519.PublicKey
 	for _, name := range files {
-		key, err := snapshot.ReadVerifyKey(name)
+		found, err := snapshot.ReadVerifyKeys(name)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, key)
+		all = append(all, found...)
 	}
 	return all, nil
 }

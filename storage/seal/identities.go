@@ -18,7 +18,14 @@ import (
 
 // Identities is a set of private keys that decrypt objects. It is safe for concurrent use. The zero value is an empty set.
 type Identities struct {
-	all []age.Identity
+	all   []age.Identity
+	files []identityFile
+}
+
+// identityFile is kept for [Identities.VerifyKeys], because a pipe can be read only once.
+type identityFile struct {
+	name    string
+	content []byte
 }
 
 // Passphrase prompts a person for a passphrase.
@@ -50,16 +57,20 @@ func (ids *Identities) AddFile(name string, passphrase Passphrase) error {
 	}
 
 	ids.all = append(ids.all, added...)
+	ids.files = append(ids.files, identityFile{name, content})
 	return nil
 }
 
 // Len returns the number of identities. An encrypted file counts as one.
 func (ids *Identities) Len() int { return len(ids.all) }
 
-// Recipients returns the public keys of all X25519 identities that are not protected by a passphrase.
+// Recipients returns the public keys of all age identities, X25519 or post-quantum, that are not protected by a passphrase.
 func (ids *Identities) Recipients() (all []string) {
 	for _, id := range ids.all {
-		if id, ok := id.(*age.X25519Identity); ok {
+		switch id := id.(type) {
+		case *age.X25519Identity:
+			all = append(all, id.Recipient().String())
+		case *age.HybridIdentity:
 			all = append(all, id.Recipient().String())
 		}
 	}
@@ -100,7 +111,8 @@ func parseNativeIdentities(content []byte) ([]age.Identity, error) {
 	if found := findInNote(content); len(found) > 0 {
 		return found, nil
 	}
-	return nil, fail.WithHint(err, "an age private key begins with AGE-SECRET-KEY-1, and has 74 characters on one line")
+	return nil, fail.WithHint(err, "an age private key begins with AGE-SECRET-KEY-1, and has 74 characters on one line; "+
+		"a post-quantum key begins with AGE-SECRET-KEY-PQ-1, and has 77")
 }
 
 func parseIdentityLines(content []byte) ([]age.Identity, error) {
@@ -226,20 +238,33 @@ type lockedFile struct {
 	content []byte // the encrypted file, without ASCII armor
 	ask     func() ([]byte, error)
 
-	mu  sync.Mutex // serializes passphrase prompts
-	all []age.Identity
+	mu    sync.Mutex // serializes passphrase prompts
+	plain []byte
+	all   []age.Identity
 }
 
-func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+// open decrypts the file, unless an earlier call has.
+func (l *lockedFile) open() (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.all == nil {
-		var err error
-		l.all, err = l.unlock()
-		if err != nil {
-			return nil, newIdentityError(l.name, err)
-		}
+	if l.all != nil {
+		return nil
+	}
+
+	l.plain, err = l.unlock()
+	if err == nil {
+		l.all, err = parseNativeIdentities(l.plain)
+	}
+	if err != nil {
+		return newIdentityError(l.name, err)
+	}
+	return nil
+}
+
+func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	if err := l.open(); err != nil {
+		return nil, err
 	}
 
 	for _, id := range l.all {
@@ -250,7 +275,7 @@ func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	return nil, age.ErrIncorrectIdentity
 }
 
-func (l *lockedFile) unlock() ([]age.Identity, error) {
+func (l *lockedFile) unlock() ([]byte, error) {
 	r, err := age.Decrypt(bytes.NewReader(l.content), &promptingIdentity{ask: l.ask})
 	if noMatch, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		if len(noMatch.StanzaTypes) == 1 && noMatch.StanzaTypes[0] == scryptStanza {
@@ -266,7 +291,7 @@ func (l *lockedFile) unlock() ([]age.Identity, error) {
 	if err != nil {
 		return nil, errors.New("it is damaged")
 	}
-	return parseNativeIdentities(plain)
+	return plain, nil
 }
 
 // scryptStanza is the stanza type in the header of a passphrase-encrypted age file.

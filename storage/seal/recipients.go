@@ -85,6 +85,9 @@ func (r *Recipients) AddFile(name string) error {
 // Len returns the number of recipients.
 func (r *Recipients) Len() int { return len(r.all) }
 
+// IsPostQuantum reports whether the recipients are post-quantum keys.
+func (r *Recipients) IsPostQuantum() bool { return r.postQuantum }
+
 // Fingerprints returns one fingerprint per recipient: "SHA256:" followed by a hash in unpadded base64. For an ssh key,
 // the fingerprint matches the output of ssh-keygen -l. For an age key, the text age1... is hashed.
 func (r *Recipients) Fingerprints() []string { return slices.Clone(r.fingerprints) }

@@ -35,8 +35,8 @@ etcdha snapshot save --store /var/backups/etcd --encrypt-to age1...
 etcdha snapshot verify latest --store /var/backups/etcd --identity key.txt`,
 			Description: `A snapshot contains every Secret in the cluster. Commands that store backups take
 --encrypt-to (the public key that age-keygen prints), --recipients-file and --sign-key.
-Commands that read backups take --identity and --verify-key. Keep the private key in a safe
-place outside the cluster.
+Commands that read backups take --identity and --verify-key. The recovery key's file from
+etcdha init serves as both. Keep the private key in a safe place outside the cluster.
 
 A bucket takes unencrypted backups only with --encrypt-to none. So does a directory in which
 the cluster's newest backup is encrypted.

@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,6 +29,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 //go:embed config.yaml.tmpl
@@ -50,6 +53,7 @@ type settings struct {
 	Secrets        map[string]string // paths of the store's credential files, by setting name
 
 	NodeKey, NodeRecipient, RecoveryRecipient string
+	SignKey, VerifyKey                        string
 	Webhook, Template, Ping                   string
 	ForChart                                  bool
 
@@ -57,7 +61,10 @@ type settings struct {
 
 	contents map[string]string // contents of the secret files, by path
 
-	hadKeys bool // the cluster has encrypted backups
+	hadKeys  bool // the cluster has encrypted backups
+	isSigned bool // the signatures of these backups were verified
+
+	catalogs []*snapshot.Catalog // has the store if it has backups of the cluster
 
 	// kept is the daemon's configuration and secrets as found in a backup, or nil if no backup contains them.
 	kept *kept
@@ -75,6 +82,7 @@ func (set *settings) addSecret(name, value string) string {
 // createConfig creates the configuration and its keys. It writes nothing until etcd and the store have answered.
 func (s *setup) createConfig(ctx context.Context) error {
 	set := &settings{Name: s.store.Cluster, Template: s.template, ForChart: s.print == printValues, NodeKey: filepath.Join(secretsDir, "node-key"),
+		SignKey: filepath.Join(secretsDir, "sign-key"), VerifyKey: filepath.Join(secretsDir, "verify-key"),
 		Secrets: map[string]string{}, contents: map[string]string{}}
 	for _, step := range []func(context.Context, *settings) error{s.askStore, s.findEtcd, s.checkStore, s.askAlerts} {
 		if err := step(ctx, set); err != nil {
@@ -82,8 +90,8 @@ func (s *setup) createConfig(ctx context.Context) error {
 		}
 	}
 
-	node, nodeErr := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey))
 	recovery, recoveryErr := loadKey(s.recoveryKey)
+	node, nodeErr := loadNodeKey(filepath.Join(filepath.Dir(s.config), set.NodeKey), recovery)
 	ownerErr := s.checkKeyOwner()
 	if err := cmp.Or(nodeErr, recoveryErr, ownerErr); err != nil {
 		return err
@@ -99,10 +107,10 @@ func (s *setup) createConfig(ctx context.Context) error {
 	if set.kept != nil {
 		return s.restoreConfig(set, content)
 	}
-	return s.writeNew(set, content, node, recovery)
+	return s.writeNew(ctx, set, content, node, recovery)
 }
 
-func (s *setup) writeNew(set *settings, content string, node, recovery key) error {
+func (s *setup) writeNew(ctx context.Context, set *settings, content string, node, recovery key) error {
 	if set.hadKeys {
 		s.printNotKept(set)
 	}
@@ -114,9 +122,26 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 		return err
 	}
 
+	earlier, err := s.store.Signers(recovery.verifyKeys)
+	if err != nil {
+		return err
+	}
+
+	dir := filepath.Dir(s.config)
+	verifyKeys, err := s.beginSigning(ctx, signing{filepath.Join(dir, set.SignKey), filepath.Join(dir, set.VerifyKey), earlier, set.catalogs})
+	if errors.Is(err, fs.ErrPermission) {
+		return fail.WithHint(err, "run this command as root, or pass --config FILE")
+	}
+	if err != nil {
+		return err
+	}
+	if !s.hasKeyFile() { // completeRecoveryKey adds the keys to an existing file
+		recovery.content += seal.VerifyKeyLines(verifyKeys)
+	}
+
 	files := []file{recovery.file, node.file}
 	for name, secret := range set.contents {
-		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), secret})
+		files = append(files, file{filepath.Join(dir, name), secret})
 	}
 	if err := s.write(files, content); err != nil {
 		return fail.WithHint(err, "run this command as root, or pass --config FILE")

@@ -1,6 +1,7 @@
 package initcmd
 
 import (
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,7 +30,21 @@ type key struct {
 	recipient string
 }
 
-// loadKey returns the key in a file. Without that file, it returns a new key, which is not written yet.
+// verifyKeys returns the public keys that the key's file names.
+func (k key) verifyKeys() ([]ed25519.PublicKey, error) {
+	all, err := seal.FindVerifyKeys(textfile.Decode([]byte(k.content)))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", k.name, err)
+	}
+	return all, nil
+}
+
+func (k key) isPostQuantum() bool {
+	var one seal.Recipients
+	return one.Add(k.recipient) == nil && one.IsPostQuantum()
+}
+
+// loadKey returns the key in a file. Without that file, it returns a new X25519 key, which is not written yet.
 func loadKey(name string) (key, error) {
 	var identities seal.Identities
 	err := identities.AddFile(name, nil)
@@ -50,12 +65,28 @@ func loadKey(name string) (key, error) {
 	return key{file{name, string(content)}, recipients[0]}, err
 }
 
+// loadNodeKey is like loadKey, but a new key is of the recovery key's kind, because age does not mix the two kinds.
+func loadNodeKey(name string, recovery key) (key, error) {
+	if !recovery.isPostQuantum() || !isMissing(name) {
+		return loadKey(name)
+	}
+
+	identity, err := age.GenerateHybridIdentity()
+	if err != nil {
+		return key{}, err
+	}
+	return keyOf(name, identity, identity.Recipient()), nil
+}
+
 func newKey(name string) (key, error) {
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		return key{}, err
 	}
+	return keyOf(name, identity, identity.Recipient()), nil
+}
 
-	content := fmt.Sprintf("# Decrypts etcd backups: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
-	return key{file{name, content}, identity.Recipient().String()}, nil
+func keyOf(name string, identity, recipient fmt.Stringer) key {
+	content := fmt.Sprintf("# Decrypts etcd backups: etcdha ... --identity FILE\n# public key: %s\n%s\n", recipient, identity)
+	return key{file{name, content}, recipient.String()}
 }

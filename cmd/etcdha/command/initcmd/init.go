@@ -4,10 +4,8 @@ package initcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,7 +59,7 @@ func Command() *cli.Command {
 		UsageText: `etcdha init --store s3://backups/etcd
 etcdha init --hosts cp2,cp3
 etcdha init --store s3://backups/etcd --print policy`,
-		Description: `The command finds etcd, checks the store, creates two keys, and writes a configuration. Then
+		Description: `The command finds etcd, checks the store, creates the keys, and writes a configuration. Then
 it takes a backup and rehearses it, using the systemd service's settings. Store credentials
 come from the usual environment variables. The command overwrites nothing on this host, and
 can be repeated. --hosts copies the installation to other nodes, and starts the service on
@@ -176,7 +174,7 @@ func (s *setup) run(ctx context.Context) error {
 	case s.print == printPolicy:
 		return s.printPolicy(exists)
 	case exists:
-		err = s.keepConfig()
+		err = s.keepConfig(ctx)
 	default:
 		err = s.createConfig(ctx)
 	}
@@ -188,11 +186,14 @@ func (s *setup) run(ctx context.Context) error {
 	if err != nil || s.Would("check %s, take a backup, and rehearse it%s", s.config, then) {
 		return err
 	}
+	if err := s.completeRecoveryKey(); err != nil {
+		return err
+	}
 	return fail.WithHint(s.finish(ctx), "fix the error, then run etcdha init%s again", s.Repeat("config", "print", "hosts"))
 }
 
 // keepConfig refuses flags that the existing configuration would silently ignore.
-func (s *setup) keepConfig() error {
+func (s *setup) keepConfig(ctx context.Context) error {
 	// The configuration may refer to environment variables that are set only for the etcdha service. ReadConfig can read
 	// the file without them.
 	f, err := option.ReadConfig(s.config)
@@ -227,6 +228,12 @@ func (s *setup) keepConfig() error {
 
 	for _, dir := range option.StoreDirs(f) {
 		if err := s.previewTakeover(dir); err != nil {
+			return err
+		}
+	}
+
+	for _, c := range f.Clusters {
+		if err := s.beginConfiguredSigning(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -320,13 +327,18 @@ func (s *setup) ok(step, format string, args ...any) {
 	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.Match, Detail: fmt.Sprintf(format, args...)})
 }
 
-func (s *setup) hasKeyFile() bool {
-	_, err := os.Stat(s.recoveryKey)
-	return !errors.Is(err, fs.ErrNotExist)
-}
+func (s *setup) hasKeyFile() bool { return !isMissing(s.recoveryKey) }
 
 // hasRecoveryKey reports whether the file in --recovery-key exists, and its key is a recipient in the configuration.
 func (s *setup) hasRecoveryKey(f *config.File) bool {
+	return slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool {
+		_, ok := s.recoveryKeyOf(c)
+		return ok
+	})
+}
+
+// recoveryKeyOf returns the key in --recovery-key, and reports whether it is a recipient of a cluster.
+func (s *setup) recoveryKeyOf(c config.Cluster) (key, bool) {
 	k, err := loadKey(s.recoveryKey)
-	return err == nil && slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(c.Encryption.Recipients, k.recipient) })
+	return k, err == nil && slices.Contains(c.Encryption.Recipients, k.recipient)
 }

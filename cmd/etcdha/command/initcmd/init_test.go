@@ -31,7 +31,7 @@ func TestEitherKeyOpensTheFirstBackup(t *testing.T) {
 		"etcdha daemon --config")
 	equal(t, "the webhook got an event", events.Load() > 0, true)
 	equal(t, "shown secret", regexp.MustCompile("t0ken|AGE-SECRET-KEY").FindString(out+read(t, configFile)), "")
-	for _, name := range []string{"etc", configFile, nodeKey, recoveryKey, "etc/secrets/etcdha/webhook"} {
+	for _, name := range []string{"etc", configFile, nodeKey, recoveryKey, "etc/secrets/etcdha/webhook", "etc/secrets/etcdha/sign-key"} {
 		info, err := os.Stat(name)
 		expect.NoError(t, err)
 		equal(t, "rights of others to "+name, info.Mode()&0o077, 0)
@@ -76,6 +76,25 @@ func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
 	expect.NoError(t, os.Rename("note", recoveryKey))
 	configure(t, endpoint, "")
 	expect.Contains(t, read(t, configFile), first.recipient)
+}
+
+func TestAPostQuantumRecoveryKeySetsUpANodeAndItsSuccessor(t *testing.T) {
+	t.Chdir(t.TempDir())
+	endpoint := etcdtest.Start(t, nil)
+	identity, err := age.GenerateHybridIdentity()
+	expect.NoError(t, err)
+	write(t, recoveryKey, identity.String())
+
+	configure(t, endpoint, "")
+	_, err = runInit(t)
+	expect.NoError(t, err)
+	first := read(t, nodeKey)
+	expect.Contains(t, first, "AGE-SECRET-KEY-PQ-1")
+	expect.Contains(t, read(t, recoveryKey), identity.String()+"\n# etcdha verify key: ")
+
+	expect.NoError(t, os.RemoveAll("etc"))
+	configure(t, endpoint, "")
+	equal(t, "the node key of the successor", read(t, nodeKey), first)
 }
 
 func TestAMistakeOrADryRunWritesNothing(t *testing.T) {

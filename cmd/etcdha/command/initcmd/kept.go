@@ -45,15 +45,12 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 	return &kept{found, backups}, fail.WithHint(err, unusableHint)
 }
 
-// isSigned reports whether only signed backups are used.
-func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
-
 // restoreConfig writes the daemon's configuration and secrets that were found in a backup. It does not take the etcd
 // connection settings and the credentials from the backup. It takes those from forHost, which is a configuration that was
 // generated for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
 	k := set.kept
-	local := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
+	local := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: set.isSigned}
 	local.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
 	for name, content := range set.contents {
 		local.Secrets[name] = []byte(content)
@@ -105,7 +102,7 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	}
 
 	for _, recipient := range k.Recipients() {
-		isProved := s.isSigned() || recipient == set.RecoveryRecipient
+		isProved := set.isSigned || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
 			s.warn("recipient",
 				"%s is not a recipient of backup %s, but new backups will be encrypted to this key: make sure that this key is yours",

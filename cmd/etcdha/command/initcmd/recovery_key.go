@@ -14,7 +14,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -33,7 +32,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 		return err
 	}
 
-	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {
+	if backups, err = s.signed(ctx, set, *catalog, m, backups); err != nil {
 		return err
 	}
 	key, err := s.readRecoveryKey(backups[len(backups)-1], set)
@@ -50,19 +49,31 @@ func existingKeysError(why error) error {
 	return fail.WithHint(fail.Usagef("this cluster already has backup keys: %v", why), keptKeysHint)
 }
 
-// signed returns the backups whose signature matches --verify-key. Without that flag, it returns all backups.
-func (s *setup) signed(ctx context.Context, c snapshot.Catalog, m *snapshot.Member, all []*snapshot.Backup) ([]*snapshot.Backup, error) {
-	verifyKeys, err := keys.Verify(s.store.VerifyKeys.Value())
+// signed returns the backups whose signature matches --verify-key or the recovery key's file. If neither has a verify key,
+// it returns all backups.
+func (s *setup) signed(
+	ctx context.Context, set *settings, c snapshot.Catalog, m *snapshot.Member, all []*snapshot.Backup,
+) ([]*snapshot.Backup, error) {
+	recovery, _ := loadKey(s.recoveryKey) // readRecoveryKey reports the error
+	verifyKeys, err := s.store.Signers(recovery.verifyKeys)
 	if err != nil || len(verifyKeys) == 0 {
 		return all, err
 	}
 
+	set.isSigned = true
 	c.VerifyKeys = verifyKeys
 	signed, err := encryptedBackups(ctx, &c, m)
-	if err == nil && len(signed) == 0 {
-		return nil, fail.Usagef("no encrypted backup of cluster %s has a signature that matches --verify-key", c.Cluster)
+	if err != nil || len(signed) > 0 {
+		return signed, err
 	}
-	return signed, err
+
+	// A file that belongs to another cluster is the more likely mistake.
+	if _, err := s.readRecoveryKey(all[len(all)-1], set); err != nil {
+		return nil, existingKeysError(err)
+	}
+	return nil, fail.WithHint(
+		fail.Usagef("no encrypted backup of cluster %s has a signature that matches --verify-key or the recovery key's file", c.Cluster),
+		"anybody who can write to the store can forge such backups; if you know that they are yours, add --verify-key none")
 }
 
 // readRecoveryKey reads the file in --recovery-key, and checks that it holds exactly the recovery key of backup b.

@@ -157,6 +157,7 @@ func (s *setup) checkName(ctx context.Context, set *settings, store storage.Stor
 		return err
 	}
 
+	set.catalogs = []*snapshot.Catalog{catalog}
 	return s.checkRecoveryKey(ctx, set, catalog, cluster.Newest())
 }
 

@@ -72,6 +72,12 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		}
 	}
 
+	for _, catalog := range s.Catalogs {
+		if maySign := len(catalog.VerifyKeys) > 0 || o.received != nil; maySign && s.SignKey == nil {
+			s.SignKey = savedSignKey(ctx, c, catalog)
+		}
+	}
+
 	if len(s.Catalogs) == 0 && !hasFile(s) {
 		return nil, errors.Join(append(refused, unavailable)...), nil
 	}

@@ -78,6 +78,9 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 
 	identities, identityErr := saveKeys(r, "identity", b.Identities...)
 	verifyKeys, verifyErr := saveKeys(r, "verify-key", b.VerifyKeys...)
+	if b.AcceptsUnsigned {
+		verifyKeys = []string{NoVerifyKey}
+	}
 	setDefault(&o.URLs, urls)
 	setDefault(&o.Identities, identities)
 	setDefault(&o.VerifyKeys, verifyKeys)

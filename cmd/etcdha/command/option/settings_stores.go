@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -18,7 +17,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -72,25 +70,15 @@ func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool
 
 	setDefault(&o.Identities, s.usableIdentities(c, s.Cluster.Encryption.IdentityFiles))
 	o.useName(ctx, c, given, saves)
-	return o.useVerifyKeys(c, s)
-}
 
-// useVerifyKeys takes either all or none of the configured verification keys. With only some, backups signed by the
-// other keys would be refused.
-func (o *Store) useVerifyKeys(c *cmdline.Call, s Settings) error {
-	files := s.Cluster.Encryption.VerifyKeyFiles
-	if len(o.VerifyKeys.Value()) > 0 {
+	// After a fallback to the default name, a command that reads still requires signatures. Otherwise, anybody who can write
+	// to the store could cause that fallback.
+	if fellBack := o.Settings.Cluster == nil; fellBack && o.Deletes {
 		return nil
 	}
 
-	err := checkKnown("verify-key", files...)
-	if err == nil && !s.isRequired {
-		_, err = keys.Verify(files)
-	}
-	if err != nil {
-		return s.tolerate(c, fmt.Errorf("signatures cannot be checked: %w", err))
-	}
-
+	files := s.Cluster.Encryption.VerifyKeyFiles
+	o.hasConfiguredSigners = len(o.VerifyKeys.Value()) == 0 && len(files) > 0
 	setDefault(&o.VerifyKeys, files)
 	return nil
 }

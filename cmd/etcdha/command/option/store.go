@@ -2,6 +2,7 @@ package option
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"log/slog"
 	"os"
@@ -59,6 +60,8 @@ type Store struct {
 
 	areConfigured bool // URLs come from the configuration file
 	isNamed       bool // Cluster comes from the configuration file
+
+	hasConfiguredSigners bool // VerifyKeys come from the configuration file
 
 	// mayLackKeys is true if the configuration file may have encryption keys that this command does not use. Either the
 	// file was ignored, or its keys are for another cluster or store.
@@ -141,9 +144,10 @@ func (o *Store) VerifyKeyFlag() cli.Flag {
 		Name:        "verify-key",
 		Destination: &o.VerifyKeys,
 		Action:      cmdline.NoneEmpty("verify-key"),
-		Usage:       "`FILE` with an Ed25519 public key (PEM); each backup must be signed with one of these keys; may be repeated",
-		EnvVars:     []string{"ETCDHA_VERIFY_KEY"},
-		Category:    CategoryKeys,
+		Usage: "`FILE` with Ed25519 public keys (PEM), of which one must have signed each backup; may be repeated; " +
+			"none accepts unsigned backups (default: the keys named in --identity)",
+		EnvVars:  []string{"ETCDHA_VERIFY_KEY"},
+		Category: CategoryKeys,
 	}
 }
 
@@ -222,18 +226,15 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 
 	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now, CacheDir: o.cacheDir}
 	var err error
-	catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value())
-	if err != nil {
-		if o.Settings.File != "" {
-			err = fail.WithHint(err, "give --verify-key FILE, or ignore the settings in %s with --config %s", o.Settings.File, os.DevNull)
-		}
-		return nil, err
-	}
-
 	if o.identities == nil || o.identities.Len() == 0 {
 		o.identities, err = o.readIdentities(ctx)
 	}
+	if err != nil {
+		return nil, err
+	}
+
 	catalog.Identities = o.identities
+	catalog.VerifyKeys, err = o.Signers(func() ([]ed25519.PublicKey, error) { return o.identities.VerifyKeys(console.CanAsk()) })
 	return catalog, err
 }
 

@@ -70,8 +70,11 @@ func (o *recoverOptions) initCommandLine(c *cmdline.Call, b *recovery.Backup) st
 	}
 	line += " --recovery-key " + key
 
-	for _, file := range o.store.VerifyKeys.Value() {
+	for _, file := range o.store.VerifyKeyFiles() {
 		line += " --verify-key " + quoteLocation(file)
+	}
+	if o.store.AcceptsUnsigned() {
+		line += " --verify-key " + option.NoVerifyKey
 	}
 	return line
 }

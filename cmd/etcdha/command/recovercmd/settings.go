@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/ed25519"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -47,14 +49,15 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	if o.store.HasCluster(c) {
 		b.Cluster = o.store.Cluster
 	}
-	b.Identities, err = readKeys("identity", o.store.Identities.Value())
+	b.Identities, err = readIdentities(o.store.Identities.Value())
 	if err != nil {
 		return err
 	}
-	b.VerifyKeys, err = readKeys("verify-key", o.store.VerifyKeys.Value())
+	b.VerifyKeys, err = o.verifyKeys(b.Identities)
 	if err != nil {
 		return err
 	}
+	b.AcceptsUnsigned = o.store.AcceptsUnsigned()
 
 	if err := o.addSeal(&b); err != nil {
 		if c.IsSet("recipients-file") || c.IsSet("sign-key") {
@@ -69,7 +72,6 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	f.StoresRefusePlain = !slices.ContainsFunc(o.store.URLs.Value(), func(url string) bool {
 		return snapshot.CheckPlainURL(url, seal.Options{AllowsPlain: b.AllowsPlain}) == nil
 	})
-	f.CanSign = len(b.SignKey) > 0
 	f.LacksSignKey = len(b.VerifyKeys) > 0 && o.seal.SignKey == ""
 
 	if cluster := o.store.Settings.Cluster; cluster != nil {
@@ -89,11 +91,33 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	return err
 }
 
-func readKeys(flag string, files []string) (keys [][]byte, _ error) {
+// verifyKeys returns the contents of files with the public keys that must have signed the backups. identities has the
+// contents of the files in --identity.
+func (o *recoverOptions) verifyKeys(identities [][]byte) (files [][]byte, _ error) {
+	named := func() ([]ed25519.PublicKey, error) {
+		var text []byte
+		for _, content := range identities {
+			text = slices.Concat(text, textfile.Decode(content), []byte("\n"))
+		}
+		keys, err := seal.FindVerifyKeys(text)
+		if err != nil {
+			return nil, fmt.Errorf("--identity: %w", err)
+		}
+		return keys, nil
+	}
+
+	keys, err := o.store.Signers(named)
+	for _, key := range keys {
+		files = append(files, seal.VerifyKeyPEM(key))
+	}
+	return files, err
+}
+
+func readIdentities(files []string) (keys [][]byte, _ error) {
 	for _, file := range files {
 		key, err := textfile.Read(file)
 		if err != nil {
-			return nil, fail.Usagef("--%s: %w", flag, err)
+			return nil, fail.Usagef("--identity: %w", err)
 		}
 		keys = append(keys, key)
 	}

@@ -91,13 +91,10 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, clust
 	if _, asks := errors.AsType[*snapshot.LineagesError](err); asks {
 		return fail.ReplaceHint(err, "the cluster is not responding; select its lineage with --cluster NAME/LINEAGE")
 	}
-	if err != nil {
-		return clusterErr
+	if errors.Is(err, snapshot.ErrUnsignedRunbook) {
+		return fail.ReplaceHint(errors.Join(clusterErr, err), "to print that runbook, whose commands may be forged, add --verify-key none")
 	}
-	if len(o.source.Store.VerifyKeys.Value()) > 0 {
-		c.Log.Warn("the newest runbook in the store is not printed, because --verify-key requires a signature and runbooks are not signed: "+
-			"omit --verify-key to print the runbook",
-			"hint", "if the verify key comes from the configuration, use: --store URL --config "+os.DevNull)
+	if err != nil {
 		return clusterErr
 	}
 
@@ -126,8 +123,8 @@ func (o *runbookOptions) readStored(ctx context.Context, c *cmdline.Call) ([]byt
 		return own.Runbook(ctx)
 	}
 	if newest != nil {
-		if stored, err := read(ctx, newest.Store); err == nil {
-			return stored, nil
+		if stored, err := read(ctx, newest.Store); err == nil || errors.Is(err, snapshot.ErrUnsignedRunbook) {
+			return stored, err
 		}
 	}
 
@@ -207,7 +204,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 // describeStores returns the settings that other hosts need to open the same backups. The result contains no secrets.
 func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 	from := &o.source.Store
-	s := runbook.Stores{Cluster: cluster, Identities: from.Identities.Value(), VerifyKeys: from.VerifyKeys.Value()}
+	s := runbook.Stores{Cluster: cluster, Identities: from.Identities.Value(), VerifyKeys: from.VerifyKeyFiles()}
 	for _, url := range from.URLs.Value() {
 		s.URLs = append(s.URLs, from.WithParams(url))
 	}

@@ -187,7 +187,7 @@ func storeElsewhere(c *cmdline.Call, from *option.Store, choice *source.Choice) 
 		flags += unlessTyped(c, "cluster", choice.Catalog.Cluster)
 	}
 	flags += unlessTyped(c, "identity", from.Identities.Value()...) + unlessTyped(c, "verify-key", from.VerifyKeys.Value()...)
-	files = slices.Concat(from.Identities.Value(), from.VerifyKeys.Value())
+	files = slices.Concat(from.Identities.Value(), from.VerifyKeyFiles())
 
 	if file := namedCredentials(from); file != "" {
 		flags += unlessTyped(c, "config", file)
