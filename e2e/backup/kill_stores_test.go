@@ -79,8 +79,8 @@ func TestKilledCopy_long(t *testing.T) {
 	dir, bucket := e2etest.DirPlace(t.TempDir()), e2etest.S3Place(server, "copies", "source")
 	azurite := e2etest.StartAzurite(t)
 
-	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+dir.URL, "--store="+bucket.URL)...)
-	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+dir.URL, "--store="+bucket.URL)...)
+	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--store="+dir.URL, "--store="+bucket.URL)...)
+	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--store="+dir.URL, "--store="+bucket.URL)...)
 
 	for _, way := range []struct {
 		name string
@@ -136,7 +136,8 @@ func TestInterruptedSave_long(t *testing.T) {
 	blobs := e2etest.Place{URL: azurite.URL("x"), Objects: func(t *testing.T) []string { return azurite.Blobs(t, "x") }} // only Azure can remove blocks
 	places := []e2etest.Place{e2etest.DirPlace(filepath.Join(t.TempDir(), "store")), e2etest.S3Place(server, "interrupted", "x"), blobs}
 	file := filepath.Join(t.TempDir(), "snapshot.db")
-	save := e2etest.With(c.Flags(), "snapshot", "save", file, "--store="+places[0].URL, "--store="+places[1].URL, "--store="+places[2].URL)
+	save := e2etest.With(c.Flags(), "snapshot", "save", file, e2etest.Plain,
+		"--store="+places[0].URL, "--store="+places[1].URL, "--store="+places[2].URL)
 
 	k := newKiller(t, 4)
 	k.undisturbed(save)

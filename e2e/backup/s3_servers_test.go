@@ -33,7 +33,7 @@ func TestLoginPageInsteadOfS3(t *testing.T) {
 	c.FillPlain(t, 4500) // two parts of an upload
 	bucket, dir := "s3://backups/etcd?path-style=true&endpoint="+page.URL, t.TempDir()
 	for _, args := range [][]string{
-		e2etest.With(c.Flags(), "snapshot", "save", "--store="+bucket, "--store="+dir),
+		e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--store="+bucket, "--store="+dir),
 		{"snapshot", "list", "--store=" + bucket},
 		{"storage", "check", bucket},
 	} {
@@ -102,7 +102,7 @@ func TestASilentS3Server(t *testing.T) {
 	c := e2etest.StartCluster(t, "37", 1)
 	store := "--store=s3://backups/etcd?path-style=true&timeout=1s&retries=1&endpoint=http://" + e2etest.SilentServer(t)
 	for _, mode := range []string{"legacy", "standard"} {
-		for _, args := range [][]string{e2etest.With(c.Flags(), "snapshot", "save", store), {"snapshot", "list", store}} {
+		for _, args := range [][]string{e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, store), {"snapshot", "list", store}} {
 			_, stderr, code := e2etest.Run(t, "env", e2etest.With([]string{"AWS_DEFAULTS_MODE=" + mode, e2etest.Tool("etcdha")}, args...)...)
 			if code != 12 || !strings.Contains(stderr, "hint: ") {
 				t.Errorf("%s, %s: exit %d\n%s", mode, args[len(args)-2], code, stderr)
@@ -123,8 +123,8 @@ func TestEveryKindOfS3Server_long(t *testing.T) {
 			proxy := server.NewProxy(t)
 			proxy.Speak(d)
 			store := "--store=" + proxy.URL("backups", strings.ReplaceAll(strings.ToLower(d.Name), " ", "-")).String()
-			e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", store)...)
-			e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", store)...)
+			e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, store)...)
+			e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, store)...)
 			e2etest.MustEtcdha(t, "snapshot", "verify", "latest", store)
 			e2etest.MustEtcdha(t, "snapshot", "prune", "--keep-last=1", "--apply", store)
 			if listed := e2etest.MustEtcdha(t, "snapshot", "list", "--write-out=json", store); strings.Count(listed, `"kind":"ordinary"`) != 1 {

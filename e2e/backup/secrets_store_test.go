@@ -71,7 +71,8 @@ func TestFailedSavesLeaveNoPlaintext_long(t *testing.T) {
 
 	// The search finds the Secret in an unencrypted backup.
 	proxy.Plan()
-	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+azurite.URL("plain"), "--store="+proxy.URL("sealed", "plain").String(), "--compress=none")...)
+	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--compress=none",
+		"--store="+azurite.URL("plain"), "--store="+proxy.URL("sealed", "plain").String())...)
 	if len(holding(t, filepath.Dir(server.CAFile))) == 0 || len(holding(t, azurite.CA.Dir)) == 0 {
 		t.Error("the Secret was not found in an unencrypted backup")
 	}

@@ -138,7 +138,8 @@ func (s initializedStore) open(t *testing.T, store string) {
 	}
 
 	e2etest.MustEtcdha(t, "restore", "rehearse", second, "--members=1", store, identity)
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "snapshot", "prune", "--keep-last=1", "--apply", store), "removed  "+first)
+	pruned := e2etest.MustEtcdha(t, "snapshot", "prune", "--keep-last=1", "--keep-moments=0", "--apply", store)
+	e2etest.ExpectAll(t, pruned, "removed  "+first)
 	if got := restoredHash(t, "now", []string{store, identity}); got != s.newest {
 		t.Errorf("restored %+v after a prune, and the cluster had %+v", got, s.newest)
 	}

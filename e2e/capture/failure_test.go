@@ -284,7 +284,7 @@ func TestCaptureWithKeys(t *testing.T) {
 	// The new keys alone are enough, and a capture without any is refused.
 	c.OpenFlags[len(c.OpenFlags)-1] = filepath.Join(dir, "other.pub")
 	c.PutStored("/a", "signed again")
-	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "is encrypted, but the change log would be stored unencrypted")
+	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "unencrypted beside the encrypted backup")
 	c.OpenFlags = nil
 	c.ExpectFailure(1, []string{"snapshot", "verify", "now"}, "give an identity")
 }

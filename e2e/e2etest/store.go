@@ -67,3 +67,6 @@ func Download(t *testing.T, server *s3test.Server, bucket, prefix, dir string) {
 		}
 	}
 }
+
+// Plain is the flag with which a bucket takes unencrypted backups.
+const Plain = "--encrypt-to=none"

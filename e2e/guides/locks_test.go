@@ -20,7 +20,7 @@ func TestLocksGuide(t *testing.T) {
 	server.MakeLockBucket(t, "locked")
 	s.types("etcdha storage check")
 
-	s.prepare("etcdha snapshot save")
+	s.prepare("etcdha snapshot save --encrypt-to none")
 	for _, object := range server.Objects(t, "locked") {
 		if _, err := server.Client().DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("locked"), Key: object.Key}); err != nil {
 			t.Fatal(err)

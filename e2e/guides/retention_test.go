@@ -33,6 +33,7 @@ func TestRetentionGuide(t *testing.T) {
 	config := strings.NewReplacer(s.toReal...).Replace(shown[0]) +
 		"  endpoints: [" + etcd.Endpoints[0] + "]\n" +
 		"  tls: {caFile: " + etcd.CACert + ", certFile: " + etcd.Cert + ", keyFile: " + etcd.Key + "}\n" +
+		"  encryption: {recipients: [none]}\n" +
 		"  jobs: {snapshot: {schedule: '@hourly'}, prune: {schedule: '@daily'}}\n"
 	e2etest.WriteFile(t, filepath.Join(s.dir, "config.yaml"), config)
 	s.prepare(`export ETCDHA_CONFIG="$PWD/config.yaml"`)

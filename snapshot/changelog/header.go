@@ -151,9 +151,7 @@ func (l *Log) checkSignature(h *Header) error {
 	_, signatureHex, _ := bytes.Cut(h.lines[len(line):len(h.lines)-1], []byte(" "))
 	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid signature fails the verification below
 	if !slices.ContainsFunc(l.VerifyKeys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, line, signature) }) {
-		return fail.WithHint(fail.Verificationf("segment %d is not signed by any of the given keys", h.Number),
-			"anybody who can write to the store can forge such changes: restore an earlier revision, or a backup by its id\n"+
-				"if they were captured before the cluster began to sign, add --verify-key none")
+		return fail.Verificationf("segment %d is not signed by any of the given keys", h.Number)
 	}
 
 	return nil

@@ -176,8 +176,8 @@ func (o options) withoutFile(c *cmdline.Call, r *request, s Settings, err error)
 	usesBackups := r.givesStores && (r.need == NeedsStore || o.seal != nil)
 	isClosed := len(readable([]string{s.File})) == 0
 	if usesBackups && !isClosed && !s.isRequired {
-		return fail.ReplaceHint(err, "%s\n%s may have keys for this store. To go on without it, add your keys to this line:\n  %s --config %s",
-			fail.Hint(err), s.File, RetypeWithout(c), os.DevNull)
+		return fail.ReplaceHint(err, "fix the file, because it may have the keys of this store. "+
+			"To go on without it, add your keys to this line:\n  %s --config %s", RetypeWithout(c), os.DevNull)
 	}
 
 	if o.store != nil {
