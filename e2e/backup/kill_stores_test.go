@@ -38,7 +38,7 @@ func TestKilledSave_long(t *testing.T) {
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			k := newKiller(t, 1)
-			save := e2etest.With(e2etest.With(c.Flags(), "snapshot", "save", "--store="+p.URL), p.more...)
+			save := e2etest.With(e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--store="+p.URL), p.more...)
 			k.undisturbed(save)
 			k.undisturbed(save)
 			older := e2etest.BackupIDs(t, p.URL)

@@ -130,7 +130,7 @@ func TestCredentialsAreNotShown_long(t *testing.T) {
 	server := e2etest.StartS3(t)
 	server.MakeBucket(t, "shown")
 	store := server.URL("shown", "x").String()
-	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store="+store)...)
+	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--store="+store)...)
 
 	const wrong = "wrong-and-still-a-secret"
 	azurite := e2etest.StartAzurite(t)
@@ -161,7 +161,8 @@ func TestCredentialsAreNotShown_long(t *testing.T) {
 		{"SAS in the URL", "azblob://shown/x?sv=2025-11-05&sig=" + wrong, nil},
 	} {
 		for _, command := range [][]string{
-			e2etest.With(c.Flags(), "snapshot", "save"), {"snapshot", "list"}, {"snapshot", "verify", "latest"}, {"snapshot", "get", "latest", "x.db"},
+			e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain),
+			{"snapshot", "list"}, {"snapshot", "verify", "latest"}, {"snapshot", "get", "latest", "x.db"},
 			{"snapshot", "copy", "--all", "--to=" + t.TempDir()}, {"snapshot", "prune", "--keep-last=1", "--apply"}, {"snapshot", "hold", "latest"},
 			{"storage", "check"},
 		} {

@@ -23,10 +23,10 @@ func TestSalvageWithALostStore_long(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "salvaged.db")
-			stdout, stderr, code := e2etest.Etcdha(t, "restore", "salvage", data, "--out", file, "--store", store)
+			stdout, stderr, code := e2etest.Etcdha(t, "restore", "salvage", data, "--out", file, "--store", store, e2etest.Plain)
 			checkLostStore(t, file, stdout, stderr, code)
 
-			stdout, stderr, code = e2etest.Etcdha(t, "restore", "salvage", data, "--store", store)
+			stdout, stderr, code = e2etest.Etcdha(t, "restore", "salvage", data, "--store", store, e2etest.Plain)
 			e2etest.ExpectExit(t, code, 12, stderr)
 			expect.Equal(t, "stdout without FILE", stdout, "")
 			expect.Contains(t, stderr, "store unavailable")
