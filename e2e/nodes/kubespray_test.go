@@ -91,7 +91,7 @@ func (n *node) lacksFilesOfKubespray() {
 	n.write("/etc/kubernetes/pki/ca.key", "copied to the default directory")
 	n.prints(config, 11, "kubeadm would create new CAs in /etc/kubernetes/ssl")
 	n.must("rm -r /etc/kubernetes/pki " + kubespraySSL + "/node-node1.pem")
-	n.prints(config, 0, "certFile: "+kubespraySSL+"/member-node2.pem")
+	n.prints(config+" --accept-missing-keys", 0, "certFile: "+kubespraySSL+"/member-node2.pem")
 }
 
 // asKubespray starts a unit with the files that Kubespray writes, for a program and a pair of ports.

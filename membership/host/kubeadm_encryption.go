@@ -68,6 +68,13 @@ func (c *KubeadmCluster) EncryptionHere() *KubeadmEncryption {
 	return nil
 }
 
+// LosesEncryption reports whether the cluster encrypts at rest, but a kube-apiserver that kubeadm sets up on this host would
+// not. patches is the directory of kubeadm's patches, or "".
+func (c *KubeadmCluster) LosesEncryption(patches string) bool {
+	isConfigured := strings.Contains(c.Configuration, encryptionFlag) || isPatched(patches, encryptionFlag)
+	return len(c.Encryption) > 0 && c.EncryptionHere() == nil && !isConfigured
+}
+
 // setEncryption adds kube-apiserver's flags and volumes for encryption at rest to a ClusterConfiguration. It does nothing if
 // the ClusterConfiguration or a kubeadm patch already sets --encryption-provider-config.
 func (c *KubeadmCluster) setEncryption(root *yaml.Node, patches string) error {

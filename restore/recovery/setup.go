@@ -212,9 +212,13 @@ func mark(h *Host) []remote.Command {
 
 // kubeadmConfig returns the command that writes kubeadm's configuration for this host and its member. The arguments
 // select the backup or data from which the configuration is read.
+//
+// The command must not stop a recovery halfway because of missing keys. [View.certify] and [View.MissingKeys] have
+// judged them before the plan was approved.
 func (h *Host) kubeadmConfig(from ...string) remote.Command {
+	from = append(slices.Clip(from), "--accept-missing-keys")
 	if h.Etcd.Name != "" {
-		from = append(slices.Clip(from), "--name="+h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
+		from = append(from, "--name="+h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
 	}
 	return kubeadmConfig(from...)
 }

@@ -29,7 +29,8 @@ func TestPlanForNewHosts(t *testing.T) {
 		t.Fatalf("got  %s\nwant %s", got, want)
 	}
 
-	if lines := fmt.Sprint(plan.Steps[0].Commands(v.Hosts[1])); !strings.Contains(lines, "kubeadm-config backup --name=new-m2 --peer-urls=https://m2.example:2380 >") {
+	const config = "kubeadm-config backup --accept-missing-keys --name=new-m2 --peer-urls=https://m2.example:2380 >"
+	if lines := fmt.Sprint(plan.Steps[0].Commands(v.Hosts[1])); !strings.Contains(lines, config) {
 		t.Error(lines)
 	}
 	if lines := plannedLines(t, v); !strings.Contains(lines, "--with-files=kubeadm") {

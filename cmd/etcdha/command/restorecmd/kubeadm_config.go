@@ -35,6 +35,7 @@ type kubeadmConfigOptions struct {
 	servers                   string
 	port                      uint
 	nodeOnly                  bool
+	acceptMissingKeys         bool
 	encryption                option.Encryption
 	state                     option.State
 	db                        option.DB
@@ -72,6 +73,8 @@ change restored objects. DIR is the data directory of a stopped member.`,
 			},
 			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly,
 				Usage: "do not read etcd data; the output is sufficient to create a kubeconfig on a control-plane node"},
+			&cli.BoolFlag{Name: "accept-missing-keys", Destination: &o.acceptMissingKeys,
+				Usage: "continue if this host lacks the cluster's CA, service account key or encryption configuration"},
 			o.encryption.Flag(),
 		}, o.state.Flags(), o.db.Flags()),
 		Action: cmdline.UrgentAction(printKubeadmConfig, o),
@@ -112,6 +115,9 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 		return err
 	}
 	if !o.nodeOnly {
+		if err := o.checkKeys(c, cluster, node); err != nil {
+			return err
+		}
 		warnOfGaps(c, cluster, node)
 	}
 	_, err = io.WriteString(console.Verbatim(c.Stdout), config)
@@ -147,6 +153,36 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 			local.CertFile)
 	}
 	return nil
+}
+
+// checkKeys refuses a configuration with which kubeadm would replace the cluster's keys, or turn off encryption at rest.
+func (o *kubeadmConfigOptions) checkKeys(c *cmdline.Call, cluster *host.KubeadmCluster, node host.KubeadmNode) error {
+	if o.acceptMissingKeys {
+		return nil
+	}
+	settings, err := cluster.Settings()
+	if err != nil {
+		return err
+	}
+
+	var missing []string
+	require := func(file, effect string) {
+		if !host.HasContent(file) {
+			missing = append(missing, file+": "+effect)
+		}
+	}
+	require(filepath.Join(settings.CertificatesDir, "ca.crt"), "kubeadm would create a new CA, which locks out all nodes")
+	require(filepath.Join(settings.CertificatesDir, "sa.key"), "kubeadm would create a new key, which locks out all service accounts")
+	if cluster.LosesEncryption(node.Patches) {
+		require(cluster.Encryption[0].File, "kube-apiserver would not read the old Secrets, and would store new ones unencrypted")
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+
+	return fail.WithHint(fail.Unsafef("this host lacks keys of the cluster:\n  %s", strings.Join(missing, "\n  ")),
+		"put these files in place, and repeat the command\nto take them from a backup: etcdha restore files ID --apply\n"+
+			"if they are lost for good: %s --accept-missing-keys", option.RetypeWithout(c, "accept-missing-keys"))
 }
 
 // cluster reads kubeadm's settings from the source that the user has named.
