@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
@@ -37,6 +38,18 @@ func (o *restoreOptions) findOwnEtcd() *etcdflags.Setup {
 		return own
 	}
 	return usedEtcd()
+}
+
+// checkUnmanaged refuses the data directory of an installer that runs etcd itself, such as k3s. The installer keeps the
+// member's name and URLs in files of its own, which would not match the restored data.
+func (o *restoreOptions) checkUnmanaged() error {
+	if !o.own.IsManaged() || !isSameDir(dataDirOf(o.member), o.own.DataDir()) {
+		return nil
+	}
+
+	i := o.own.Installer
+	return fail.WithHint(fail.Unsafef("%s manages the data directory %s, and has its own restore procedure", i.Name, o.own.DataDir()),
+		"to restore the cluster, follow %s\nto get only the data, pass another --data-dir", i.Page)
 }
 
 // hostDataDir returns where this host's etcd has kept its data. Without its settings, that is the usual directory.

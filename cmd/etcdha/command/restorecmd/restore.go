@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -188,7 +187,6 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 			return err
 		}
 	}
-	o.warnOfInstaller(c)
 
 	if c.DryRun {
 		return o.printDryRun(ctx, c, src)
@@ -211,12 +209,6 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	warnOfOwnEtcd(c, o.own, result.Report.StorageVersion)
 	printRestored(c.Stdout, src, o, result)
 	return o.printStart(ctx, c, src, result, serving)
-}
-
-func (o *restoreOptions) warnOfInstaller(c *cmdline.Call) {
-	if own := o.own; own.IsManaged() && filepath.Clean(dataDirOf(o.member)) == own.DataDir() {
-		c.Log.Warn(own.Installer.Name+" manages this data directory and has its own restore procedure", "hint", own.Installer.Page)
-	}
 }
 
 func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source) error {
@@ -269,6 +261,10 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 	}
 
 	o.own = o.findOwnEtcd()
+	if err := o.checkUnmanaged(); err != nil {
+		return err
+	}
+
 	o.namesMembers = o.target != "" || slices.ContainsFunc(memberFlags, c.IsSet)
 	if !o.namesMembers {
 		o.useOwnMember()
