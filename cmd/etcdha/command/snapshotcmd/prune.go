@@ -27,6 +27,8 @@ type pruneOptions struct {
 	keep   option.Keep
 	format option.Format
 	source option.Source
+
+	omitted []keepRule // the configured rules that the flags replace without naming them
 }
 
 func pruneCommand() *cli.Command {
@@ -89,6 +91,10 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		}
 	}
 
+	if err := o.checkOmittedRules(ctx, c, catalog, plan); err != nil {
+		return err
+	}
+
 	if o.format.ForPeople() {
 		printPlan(c.Stdout, catalog, plan, o.keep.Policy)
 		o.printExpiry(c, catalog, plan)
@@ -106,8 +112,17 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	return err
 }
 
-// retype returns the command line without --apply.
+// retype returns a command line, without --apply, that makes the same plan.
 func (o *pruneOptions) retype(c *cmdline.Call) string {
+	line := o.typedLine(c)
+	for _, rule := range o.omitted {
+		line += " --" + rule.flag + " " + rule.off
+	}
+	return line
+}
+
+// typedLine returns the command line without --apply.
+func (o *pruneOptions) typedLine(c *cmdline.Call) string {
 	var keep []string
 	for _, f := range o.keep.Flags() {
 		keep = append(keep, f.Names()[0])
@@ -192,6 +207,8 @@ func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 		if !c.IsTyped("time-zone") {
 			o.keep.Zone = configured.Location.String()
 		}
+	} else if ok {
+		o.omitted = omittedRules(c, configured)
 	}
 
 	for _, rule := range []struct {
