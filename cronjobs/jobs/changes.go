@@ -120,8 +120,13 @@ func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *sn
 		return "", w.changeLogError(v, err)
 	}
 
+	lacksKeys := source.CheckKeys(checks)
+	if lacksKeys != nil && w.RequiresKeys {
+		return "", fail.WithHint(fmt.Errorf("rehearse the change log: %w", lacksKeys), "etcdha snapshot save && etcdha restore rehearse latest")
+	}
+
 	renewed := ""
-	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }) {
+	if lacksKeys != nil {
 		renewed, err = w.saveNewKeys(ctx, v)
 	}
 	return fmt.Sprintf("; also rehearsed the change log up to revision %d%s", now.Revision, renewed), err

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -29,6 +30,12 @@ func TestMissingKeyOfChangesBecomesADanger(t *testing.T) {
 	c.write("local")
 	w.put("/registry/secrets/shop/password", "k8s:enc:aescbc:v1:new:sealed")
 	c.write("local")
+
+	single := w.worker()
+	single.RequiresKeys = true
+	if _, err := single.rehearse(t.Context(), cronjobs.Run{Slot: w.slot()}); !errors.Is(err, ErrFindings) {
+		t.Errorf("a single run returned %v, want the missing key as a finding", err)
+	}
 
 	summary, err := worker.rehearse(t.Context(), cronjobs.Run{Slot: w.slot()})
 	w.must(err)

@@ -84,6 +84,9 @@ func (w *Worker) findRehearsed(ctx context.Context, v *openedStore, latest *snap
 
 		r, err := v.LatestReport(ctx, b, snapshot.ReportRehearsal)
 		hasPassed := err == nil && r != nil && r.Passed
+		if hasPassed && w.RequiresKeys {
+			hasPassed = source.CheckKeys(r.Checks) == nil // or the retry of a failed run would succeed
+		}
 		if hasPassed && !r.Time.Before(slot) && !w.isFuture(r.Time) {
 			return b.ID, nil
 		}
@@ -147,8 +150,8 @@ func (w *Worker) rehearseOne(ctx context.Context, v *openedStore, b *snapshot.Ba
 		return err
 	}
 
-	if i := slices.IndexFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }); i >= 0 && w.RequiresKeys {
-		return fail.WithHint(fail.Usagef("a new host could not decrypt its Kubernetes objects: %s", checks[i].Detail), installer.KeepKeys)
+	if w.RequiresKeys {
+		return fail.WithHint(source.CheckKeys(checks), installer.KeepKeys)
 	}
 	return nil
 }

@@ -19,15 +19,19 @@ func (c *cluster) keptFilesDecrypt() {
 	expect.NoError(c.t, err)
 	identity, kept := filepath.Join(c.dir, "identity"), filepath.Join(c.dir, "kept.yaml")
 	expect.NoError(c.t, os.WriteFile(identity, []byte(key.String()), 0o600))
-	rehearseWith := func(config string) string {
+	rehearseWith := func(config string) (string, error) {
 		store := "--store=" + c.t.TempDir()
 		expect.NoError(c.t, os.WriteFile(kept, []byte(config), 0o600))
 		c.must("etcdha", "snapshot", "save", store, "--with-files="+kept, "--encrypt-to="+key.Recipient().String())
-		return c.must("etcdha", "restore", "rehearse", "latest", store, "--members=1", "--identity="+identity)
+		return c.try("etcdha", "restore", "rehearse", "latest", store, "--members=1", "--identity="+identity)
 	}
-	expect.Contains(c.t, rehearseWith(encryptedAtRest), "ok    encryption", "with the keys aescbc:key1, aesgcm:key1 and secretbox:key2")
+	out, err := rehearseWith(encryptedAtRest)
+	expect.NoError(c.t, err)
+	expect.Contains(c.t, out, "ok    encryption", "with the keys aescbc:key1, aesgcm:key1 and secretbox:key2")
 	changed := strings.NewReplacer("secret: MDEy", "secret: AAAA", "key2", "key3").Replace(encryptedAtRest)
-	expect.Contains(c.t, rehearseWith(changed),
+	out, err = rehearseWith(changed)
+	expect.Contains(c.t, err, "exit status 13")
+	expect.Contains(c.t, out,
 		"RISK  encryption", "a different encryption key named aescbc:key1", "do not contain encryption key secretbox:key2",
 		"with the key aesgcm:key1")
 }

@@ -111,6 +111,9 @@ var errorKinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12:
 // error, because the user is usually not at fault: etcdha itself has built the command's input.
 func (f *Failure) IsUsage() bool { return f.Code == 2 }
 
+// IsFindings reports whether the command did its work, and found problems.
+func (f *Failure) IsFindings() bool { return f.Code == 13 }
+
 // Err returns the failure with its kind and hint, or nil if f is nil.
 func (f *Failure) Err() (err error) {
 	if f == nil {

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -166,6 +167,11 @@ func (r *Restarts) rehearse(ctx context.Context, t *hostTask, w *Work) error {
 	if err == nil {
 		etcd := "--etcd=" + t.host.Etcd.StagedProgram()
 		_, err = t.host.command(ctx, "etcdha", "restore", "rehearse", "latest", store, spool, "--members=1", etcd)
+
+		// The temporary backup may lack an encryption key. That says nothing about the new etcd.
+		if failure, ok := errors.AsType[*remote.Failure](err); ok && failure.IsFindings() {
+			return nil
+		}
 	}
 	return err
 }

@@ -52,6 +52,16 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	return snapshot.Checks{check}, nil
 }
 
+// CheckKeys returns a [fail.ErrFindings] if a rehearsal found that the backup's host files cannot decrypt its Kubernetes
+// objects. That is not a failed verification, because the snapshot is intact.
+func CheckKeys(checks snapshot.Checks) error {
+	i := slices.IndexFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys })
+	if i < 0 {
+		return nil
+	}
+	return fail.As(fail.ErrFindings, fmt.Errorf("a new host could not decrypt the Kubernetes objects: %s", checks[i].Detail))
+}
+
 // unreadFilesCheck returns the result of the encryption check for a backup whose host files cannot be read. If the previous
 // rehearsal found that encryption keys are missing, it returns that finding again. Only a backup's newest report is
 // consulted, so a new report without the finding would hide it.

@@ -125,8 +125,11 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 
 	// Record the result even after an interrupt, which is the normal way to end --keep.
 	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: cmdline.Now(), Checks: checks, Etcdha: c.Version})
+	keysErr := source.CheckKeys(checks)
+	err = errors.Join(err, keysErr)
 
-	if done, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
+	passed := checks.Err() == nil && keysErr == nil
+	if done, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: passed, Checks: checks}); done {
 		return errors.Join(err, jsonErr)
 	}
 
