@@ -209,6 +209,7 @@ func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 		}
 	} else if ok {
 		o.omitted = omittedRules(c, configured)
+		o.keep.Policy.AllBefore = configured.AllBefore // it has no flag, so only the file can turn it off
 	}
 
 	for _, rule := range []struct {
