@@ -66,9 +66,9 @@ defaults:
     yearly: 2
     within: 2d                                # weeks, days and hours
     # moments: 7d                             # with capture: how far back every moment can be restored (default: 3d)
-    # allBefore: "2027-01-08T12:00:00Z"       # nothing from before this time is deleted
     lineages: 104w                            # then the backups from before a restore expire
     timeZone: Europe/Berlin                   # time zone in which days begin
+  # keepAllBefore: "2027-01-08T12:00:00Z"     # prune deletes nothing from before this time
   extendLocks: false                          # true: prune renews the locks of the backups that it keeps
   rehearsal:
     members: 3                                # 1, 3 or 5

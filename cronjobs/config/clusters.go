@@ -45,6 +45,10 @@ type Cluster struct {
 	// Keep is the retention policy for stores that do not define their own. See [Cluster.KeepIn].
 	Keep retention.Policy
 
+	// KeepAllBefore protects the backups and changes from before this time, or is zero. It is not part of Keep, so that it
+	// still applies after the user has replaced the rules.
+	KeepAllBefore time.Time
+
 	// ExtendLocks makes the prune job renew the object locks of the backups that it keeps.
 	ExtendLocks bool
 
@@ -103,6 +107,7 @@ func (c *Cluster) shape() *shape {
 		c.captureInterval(),
 		subsection("encryption", c.Encryption.shape()),
 		subsection("keep", keepShape(&c.Keep)),
+		scalar("keepAllBefore", aText, &c.KeepAllBefore, parseKeepTime),
 		boolean("extendLocks", &c.ExtendLocks),
 		subsection("rehearsal", c.Rehearsal.shape()),
 		subsection("audit", c.Audit.shape()),

@@ -11,14 +11,17 @@ import (
 // KeepIn returns the retention policy for the cluster's backups in the named store.
 //
 // A store's own policy replaces the cluster's policy entirely. If the two were merged, a store that should keep fewer
-// backups would have to set each inherited rule to 0.
+// backups would have to set each inherited rule to 0. KeepAllBefore applies in every store.
 func (c *Cluster) KeepIn(store string) retention.Policy {
+	policy := c.Keep
 	for _, s := range c.Stores {
 		if s.Name == store && s.hasKeep() {
-			return s.Keep
+			policy = s.Keep
 		}
 	}
-	return c.Keep
+
+	policy.AllBefore = c.KeepAllBefore
+	return policy
 }
 
 func (s Store) hasKeep() bool { return s.Keep != retention.Policy{} }
@@ -29,7 +32,7 @@ func keepShape(p *retention.Policy) *shape {
 		number("last", &p.Last), number("hourly", &p.Hourly), number("daily", &p.Daily),
 		number("weekly", &p.Weekly), number("monthly", &p.Monthly), number("yearly", &p.Yearly),
 		keepDuration("within", &p.Within), keepMoments(p), keepDuration("lineages", &p.Lineages),
-		scalar("allBefore", aText, &p.AllBefore, parseKeepTime), zone("timeZone", &p.Location),
+		zone("timeZone", &p.Location),
 	}}
 }
 
@@ -67,7 +70,7 @@ func parseKeepTime(r *reader, v value) (time.Time, bool) {
 
 // keepIsUnknown reports whether a retention rule of p comes from an unresolved variable.
 func (r *reader) keepIsUnknown(p *retention.Policy) bool {
-	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments, &p.AllBefore},
+	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments},
 		func(rule any) bool { return r.valueOf(rule).unknown() })
 }
 

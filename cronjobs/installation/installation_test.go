@@ -163,17 +163,15 @@ func TestEachStoreKeepsItsRetention(t *testing.T) {
 }
 
 func TestNewStoreKeepsWhatAnyOldStoreKept(t *testing.T) {
-	const early, late = "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z"
 	h := newOldHost(t)
 	for _, test := range []struct {
 		main, far string
 		moments   time.Duration
-		allBefore string
 	}{
-		{"moments: 0, allBefore: " + early, "allBefore: " + late, retention.DefaultMoments, late},
-		{"moments: 1d, allBefore: " + late, "allBefore: " + early, retention.DefaultMoments, late},
-		{"moments: 1w, allBefore: " + early, "daily: 1", 7 * 24 * time.Hour, early},
-		{"moments: 0", "moments: 0, allBefore: " + early, 0, early},
+		{"moments: 0", "daily: 1", retention.DefaultMoments},
+		{"moments: 1d", "daily: 1", retention.DefaultMoments},
+		{"moments: 1w", "daily: 1", 7 * 24 * time.Hour},
+		{"moments: 0", "moments: 0", 0},
 	} {
 		m, err := h.seal(t,
 			`main: {url: "s3://main`, `main: {keep: {last: 1, `+test.main+`}, url: "s3://lost`,
@@ -189,7 +187,6 @@ func TestNewStoreKeepsWhatAnyOldStoreKept(t *testing.T) {
 
 		keep := f.Clusters[0].KeepIn("new")
 		expect.Equal(t, "moments of "+test.main, keep.MomentsPeriod(), test.moments)
-		expect.Equal(t, "allBefore of "+test.main, keep.AllBefore.Format(time.RFC3339), test.allBefore)
 	}
 }
 

@@ -60,13 +60,10 @@ func widenMoments(widest *yaml.Node, sections []*yaml.Node) {
 	}
 }
 
-// amountOf returns the count, duration or time of a retention rule as an integer, or 0 for any other value.
+// amountOf returns the count or duration of a retention rule as an integer, or 0 for any other value.
 func amountOf(value *yaml.Node) int64 {
 	if n, err := strconv.ParseInt(textOf(value), 10, 64); err == nil {
 		return n
-	}
-	if t, err := time.Parse(time.RFC3339, textOf(value)); err == nil {
-		return t.Unix()
 	}
 	d, _ := retention.ParseDuration(textOf(value))
 	return int64(d)

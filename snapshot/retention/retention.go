@@ -58,7 +58,7 @@ type Backup struct {
 const BeforeMove = "last before the members' addresses changed (30 days)"
 
 // AllBefore is the reason given for keeping a backup because of [Policy.AllBefore].
-const AllBefore = "older than keep.allBefore"
+const AllBefore = "older than keepAllBefore"
 
 // Decision says whether to keep one backup. It always has at least one reason. For a kept backup, it lists all reasons
 // that apply.

@@ -58,7 +58,7 @@ func TestEveryWriterIsSealed(t *testing.T) {
 // A new key of a cluster needs a decision: commands use it through option.Settings, or it is only for the daemon.
 func TestEveryKeyOfAClusterIsDecided(t *testing.T) {
 	forCommands := strings.Fields(`Name Endpoints Local CACert Cert Key InsecureTransport InsecureSkipVerify User Password Zones
-		Stores Encryption WithFiles Keep Rehearsal OfHost`)
+		Stores Encryption WithFiles Keep KeepAllBefore Rehearsal OfHost`)
 	forDaemon := strings.Fields(`DataDir SnapshotFrom Capture CaptureInterval ExtendLocks Audit Foreign Sample Budget Jobs Files ReadFor Line`)
 	for field := range reflect.TypeFor[config.Cluster]().Fields() {
 		if slices.Contains(forCommands, field.Name) == slices.Contains(forDaemon, field.Name) {

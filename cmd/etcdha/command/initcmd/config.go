@@ -57,7 +57,7 @@ type settings struct {
 	Webhook, Template, Ping                   string
 	ForChart                                  bool
 
-	KeepAllBefore string // the time for keep.allBefore, or "" if the store has no earlier backups
+	KeepAllBefore string // the time for keepAllBefore, or "" if the store has no earlier backups
 
 	contents map[string]string // contents of the secret files, by path
 
@@ -115,7 +115,7 @@ func (s *setup) writeNew(ctx context.Context, set *settings, content string, nod
 		s.printNotKept(set)
 	}
 	if set.KeepAllBefore != "" {
-		s.ok("retention", "prune keeps all earlier backups and changes until you delete keep.allBefore from %s", s.config)
+		s.ok("retention", "prune keeps all earlier backups and changes until you delete keepAllBefore from %s", s.config)
 	}
 	if s.DryRun {
 		_, err := fmt.Fprintf(console.Verbatim(s.out), "\n%s\n", content)

@@ -38,7 +38,7 @@ func (p proof) reportDiskSpace(ctx context.Context, service *daemon.Service) {
 				return nil, err
 			}
 
-			// The backups that keep.allBefore protects are never pruned, so they make no room for new ones.
+			// The backups that keepAllBefore protects are never pruned, so they make no room for new ones.
 			listed, err := in.Index(ctx)
 			listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
 				began, _ := l.Began()
