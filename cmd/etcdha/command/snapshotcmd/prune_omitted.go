@@ -38,6 +38,7 @@ func omittedRules(c *cmdline.Call, configured retention.Policy) []keepRule {
 		count("keep-weekly", configured.Weekly, func(p *retention.Policy) { p.Weekly = configured.Weekly }),
 		count("keep-monthly", configured.Monthly, func(p *retention.Policy) { p.Monthly = configured.Monthly }),
 		count("keep-yearly", configured.Yearly, func(p *retention.Policy) { p.Yearly = configured.Yearly }),
+		{"time-zone", configured.Location.String(), "UTC", func(p *retention.Policy) { p.Location = configured.Location }},
 	}, func(r keepRule) bool { return r.value == r.off || c.IsTyped(r.flag) })
 }
 
@@ -59,8 +60,10 @@ func (o *pruneOptions) checkOmittedRules(ctx context.Context, c *cmdline.Call, c
 		return err
 	}
 
-	removesMore := len(plan.Remove()) > len(careful.Remove()) || changesEnd(plan).After(changesEnd(careful))
-	if !removesMore {
+	removesMore := slices.ContainsFunc(plan.Remove(), func(b *snapshot.Backup) bool {
+		return !slices.ContainsFunc(careful.Remove(), func(other *snapshot.Backup) bool { return other.ID == b.ID })
+	})
+	if !removesMore && !changesEnd(plan).After(changesEnd(careful)) {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("these flags would delete backups or changes that the other configured rules keep"),
