@@ -94,6 +94,10 @@ func (s *save) openTargets(ctx context.Context) error {
 	for _, t := range s.targets {
 		t.prefix = backupPrefix(t.Catalog.Cluster, t.lineage, s.id)
 		s.warnOfClock(t)
+		if t.Err == nil && s.SignKey == nil && t.Catalog.IsNewestSigned(t.search.listed) {
+			s.Log.Warn("this backup is not signed, although the one before it is, so a restore that checks signatures will refuse it",
+				"store", t.Catalog.Store.String(), "hint", "use the signing key of the other backups")
+		}
 	}
 
 	if s.hasNoDestination() {

@@ -43,15 +43,6 @@ func ParseSignKey(name string, data []byte) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// ReadVerifyKey reads an Ed25519 public key in SubjectPublicKeyInfo form from a PEM file.
-func ReadVerifyKey(name string) (ed25519.PublicKey, error) {
-	all, err := ReadVerifyKeys(name)
-	if err != nil {
-		return nil, err
-	}
-	return all[0], nil
-}
-
 // ReadVerifyKeys reads all Ed25519 public keys in a PEM file or in the file of a recovery key. It returns at least one.
 func ReadVerifyKeys(name string) ([]ed25519.PublicKey, error) {
 	data, err := readKeyFile(name)
@@ -113,7 +104,13 @@ func invalidKeyError(name, want string) error {
 	return fail.WithHint(fail.Usagef("%s is not a valid %s", name, want), "%s", keyHint)
 }
 
-const unsignedHint = "anybody who can write to the store can forge such a backup; if you know that it is yours, add --verify-key none"
+// IsNewestSigned reports whether the newest of the listed backups has a signature.
+func (c *Catalog) IsNewestSigned(listed []Listing) bool {
+	return len(listed) > 0 && c.lastStored(listed).Signed
+}
+
+const unsignedHint = "anybody who can write to the store can forge such a backup; to read or delete it anyway, " +
+	"run that command with --verify-key none"
 
 // Errors for a required signature that is missing, or that is not valid.
 var (

@@ -37,8 +37,8 @@ func TestKeysFromOpenssl(t *testing.T) {
 		t.Errorf("private key: %v", err)
 	}
 	text := append([]byte("the key of the backup host\n"), pemOf("PUBLIC KEY", must.Get(x509.MarshalPKIXPublicKey(key.Public())))...)
-	verify, err := snapshot.ReadVerifyKey(pemFile(t, text))
-	if err != nil || !verify.Equal(key.Public()) {
+	verify, err := snapshot.ReadVerifyKeys(pemFile(t, text))
+	if err != nil || !verify[0].Equal(key.Public()) {
 		t.Errorf("public key: %v", err)
 	}
 }
@@ -76,7 +76,7 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 		wantNoKey(t, "sign with "+name, len(key), data, err)
 	}
 	for name, data := range verify {
-		key, err := snapshot.ReadVerifyKey(pemFile(t, data))
+		key, err := snapshot.ReadVerifyKeys(pemFile(t, data))
 		wantNoKey(t, "verify with "+name, len(key), data, err)
 	}
 

@@ -30,14 +30,11 @@ func (c *capture) checkProtection(ctx context.Context) error {
 	}
 
 	listed, err := c.Catalog.Index(ctx)
-	if len(listed) == 0 {
-		return err
-	}
-	if c.Catalog.LastListed(listed).Signed && c.status.Err == nil {
+	if c.Catalog.IsNewestSigned(listed) && c.status.Err == nil {
 		c.Log.Warn("the backups are signed, but the captured changes are not, so a restore with --verify-key will refuse the changes",
 			"hint", "use the same signing key as for the backups")
 	}
-	return nil
+	return err
 }
 
 // checkKeys returns a *backupNeeded if the base backup, or the changes stored after it, use other encryption or signing

@@ -64,7 +64,7 @@ type settings struct {
 	hadKeys  bool // the cluster has encrypted backups
 	isSigned bool // the signatures of these backups were verified
 
-	catalogs []*snapshot.Catalog // has the store if it has backups of the cluster
+	catalogs []*snapshot.Catalog // the stores whose existing backups init signs
 
 	// kept is the daemon's configuration and secrets as found in a backup, or nil if no backup contains them.
 	kept *kept

@@ -115,7 +115,8 @@ func (s *setup) beginConfiguredSigning(ctx context.Context, c config.Cluster) er
 		return fail.WithHint(fail.Usagef("%s is missing", e.VerifyKeyFiles[0]),
 			"if it was lost, copy it from another node\nto begin to sign, pass your saved recovery key: --recovery-key FILE")
 	}
-	if named, _ := recovery.verifyKeys(); len(named) > 0 && len(s.store.VerifyKeys.Value()) == 0 { // Signers reports the error
+	named, _ := recovery.verifyKeys() // Signers reports a damaged key below
+	if len(named) > 0 && len(s.store.VerifyKeys.Value()) == 0 {
 		return fail.WithHint(fail.Usagef("%s is missing", e.VerifyKeyFiles[0]), "if it was lost, copy it from another node\n"+
 			"if %s belongs to several clusters, and this one has never signed, add --verify-key none", recovery.name)
 	}

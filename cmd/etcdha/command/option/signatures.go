@@ -22,6 +22,12 @@ func (o *Store) AcceptsUnsigned() bool {
 	return slices.Equal(o.VerifyKeys.Value(), []string{NoVerifyKey})
 }
 
+// verifiesOnlyFile reports whether the command line has a verify key, but the user has given no store that it could be meant for.
+func (o *Store) verifiesOnlyFile(c *cmdline.Call) bool {
+	hasStore := len(o.URLs.Value()) > 0 && !o.areConfigured
+	return c.IsTyped("verify-key") && !o.AcceptsUnsigned() && !hasStore
+}
+
 // VerifyKeyFiles returns the files in --verify-key, or in the configuration.
 func (o *Store) VerifyKeyFiles() []string {
 	if o.AcceptsUnsigned() {

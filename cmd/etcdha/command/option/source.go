@@ -79,12 +79,15 @@ func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source
 func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Source, error) {
 	arg := q.Ref
 	urls := o.Store.URLs.Value()
-	if IsObject(arg) {
-		return o.Store.fromObject(ctx, c, arg)
+	fi, err := os.Stat(arg)
+	if isFile := IsObject(arg) || err == nil && fi.Mode().IsRegular(); isFile && o.Store.verifiesOnlyFile(c) {
+		return nil, fail.WithHint(fail.Usagef("--verify-key cannot check %s: only the backups in a store have signatures", source.Place(arg)),
+			"give --store and the id of the backup, or omit --verify-key")
 	}
 
-	fi, err := os.Stat(arg)
 	switch {
+	case IsObject(arg):
+		return o.Store.fromObject(ctx, c, arg)
 	case err == nil && fi.IsDir():
 		if err := NameSnapshots(c, arg); err != nil {
 			return nil, err

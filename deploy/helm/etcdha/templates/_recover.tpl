@@ -61,11 +61,18 @@ are written as bytes.
 {{- end -}}
 
 {{- $words = concat $words (list "--cluster" (include "etcdha.shellWord" (toString .name))) -}}
-{{- if include "etcdha.hasRecipients" . -}}
+{{- $hasRecoveryKey := and (kindIs "map" .encryption) .encryption.recoveryRecipient -}}
+{{- if $hasRecoveryKey -}}
+{{- $words = append $words "--identity RECOVERY_KEY_FILE" -}}
+{{- $notes = append $notes "RECOVERY_KEY_FILE is your saved copy of the recovery key's file." -}}
+{{- else if include "etcdha.hasRecipients" . -}}
 {{- $words = append $words "--identity PRIVATE_KEY_FILE" -}}
 {{- $notes = append $notes "PRIVATE_KEY_FILE is a file with a private key that decrypts the backups." -}}
 {{- end -}}
-{{- if and (kindIs "map" .encryption) .encryption.verifyKeyFiles -}}
+{{- $isSigned := and (kindIs "map" .encryption) .encryption.verifyKeyFiles -}}
+{{- if and $isSigned $hasRecoveryKey -}}
+{{- $words = append $words "--verify-key RECOVERY_KEY_FILE" -}}
+{{- else if $isSigned -}}
 {{- $words = append $words "--verify-key VERIFY_KEY_FILE" -}}
 {{- $notes = append $notes "VERIFY_KEY_FILE is a file with the public key that verifies their signatures." -}}
 {{- end -}}
