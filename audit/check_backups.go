@@ -49,7 +49,7 @@ var backupChecks = []Check{
 		Title: "the credentials used to write backups cannot delete them",
 		Why:   "An attacker who obtains these credentials would delete the backups first."},
 	{ID: "backup-keys", Topic: topicBackups, judge: judgeKeys,
-		Title: "a backup outside of this host includes the control plane's files (--with-files kubeadm)",
+		Title: "a backup outside of this host includes the control plane's files",
 		Why: "A restored cluster needs its CAs, service-account keys and encryption configuration. Without them, Secrets cannot be decrypted, " +
 			"and certificates and tokens are invalid. To see the files in a backup, run etcdha restore files."},
 }

@@ -50,8 +50,8 @@ func judgeKeptFiles(o *observation, r *Result) {
 	}
 
 	if i := o.installer; o.isManaged() && len(i.Keep) > 0 {
-		r.needs("a backup outside of this host that includes %s (etcdha snapshot save --with-files %s --encrypt-to age1...). "+
-			"If you have copies elsewhere, pass --skip %s=WHERE", strings.Join(i.Keep, ", "), i.Word(), r.ID)
+		r.needs("a backup outside of this host that includes %s (on this host: etcdha snapshot save --encrypt-to age1...). "+
+			"If you have copies elsewhere, pass --skip %s=WHERE", strings.Join(i.Keep, ", "), r.ID)
 		return
 	}
 
@@ -72,11 +72,11 @@ func judgeKeptFiles(o *observation, r *Result) {
 	files = slices.Compact(files)
 	list := strings.Join(files, ", ")
 
-	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
+	const save = "etcdha snapshot save --encrypt-to age1..."
 	mayHaveCopy := slices.ContainsFunc(o.stores, func(s store) bool { return s.hasFiles && !s.directory })
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 && !mayHaveCopy {
-		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
-			"for scheduled backups, add 'files: kubeadm' to the daemon's configuration. If the daemon cannot read a file, run: etcdha init\n"+
+		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\n"+
+			"the daemon's encrypted backups include these files too. If it cannot read a file, run: etcdha init\n"+
 			"if you have copies elsewhere, skip this check and name their location: --skip %s=WHERE", save, r.ID),
 			"%s has the only known copy of the CA private keys and of these files: %s", hosts[0], list)
 		return

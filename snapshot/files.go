@@ -246,7 +246,7 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	if b.Files == nil {
 		return nil, fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID),
-			"to include them in new backups, encrypt these, and take them as root on a control-plane node")
+			"to include them, take an encrypted backup as root on a control-plane node")
 	}
 
 	sealed, err := c.readFiles(ctx, b)

@@ -39,7 +39,7 @@ func CheckPlainURL(rawURL string, o seal.Options) error {
 	}
 
 	return fail.WithHint(fail.As(fail.ErrUsage, ErrPlainBucket),
-		"give a public key with --encrypt-to, or in encryption.recipients in the configuration\n"+
+		"add a public key to encryption.recipients in the configuration\n"+
 			"to create a key, run this line, and keep the file %s outside the cluster:\n  %s && cat %[1]s.pub\n%[3]s",
 		KeyFile, NewKeyCommand, plainHint)
 }
@@ -71,7 +71,7 @@ func (c *Catalog) checkPlainAfter(listed []Listing, o seal.Options) error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("%w beside the encrypted backup %s", ErrUnencrypted, newest.ID),
-		"give the public keys of that backup with --encrypt-to, or in encryption.recipients in the configuration\n%s", plainHint)
+		"add the public keys of that backup to encryption.recipients in the configuration\n%s", plainHint)
 }
 
 // lastStored is like [Catalog.LastListed], but orders the backups of one second, whose ids do not show their order, by the time at

@@ -31,6 +31,8 @@ type Checked struct {
 	Checks snapshot.Checks `json:"checks"`
 	Next   []NextRun       `json:"next,omitempty"`
 
+	Hint string `json:"hint,omitempty"` // advice for a failed check that does not fit into its detail
+
 	id         string // the etcd cluster ID, or "" if unknown
 	dbSize     int64  // the size of the cluster's largest database in bytes, or 0 if unknown
 	spoolBytes int64  // bytes that the jobs of a cluster need in the spool directory

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -69,7 +70,8 @@ func PlainBuckets(c config.Cluster) (refused []error) {
 // addRefusals adds a failure for each store that takes no unencrypted backups.
 func (t *Checked) addRefusals(refused []error) {
 	for _, err := range refused {
-		t.add("encryption", "", err)
+		t.add("encryption", "", errors.New(err.Error())) // the hint has several lines, so it is printed after the checks
+		t.Hint = fail.Hint(err)
 	}
 }
 

@@ -193,7 +193,7 @@ func (c *crash) keepsAStoreEncrypted(t *testing.T) {
 	expect.NoError(t, err)
 	line := "restore salvage " + c.with(t, nil) + " --store=" + t.TempDir()
 	prints(t, 0, line+" --encrypt-to="+key.Recipient().String(), "Backup ")
-	prints(t, 2, line, "the backups in the store are encrypted", "--encrypt-to")
+	prints(t, 2, line, "beside the encrypted backup", "--encrypt-to")
 }
 
 // A restore has raised the revision, and the db is lost afterwards. The indexes of the restored snapshot also occur in the new WAL, but it is

@@ -189,7 +189,7 @@ func (v *View) checkCanSave() error {
 	return fail.WithHint(fail.Usagef("cannot roll back with --at: the key to encrypt or sign backups is missing. "+
 		"The key is needed because a rollback saves new backups of the cluster"),
 		"pass the --encrypt-to and --sign-key that you use for backups, or run this on a host with the configuration and its keys\n"+
-			"if your backups are in plain text, and shall stay so, add --encrypt-to none")
+			"if your backups are unencrypted, you can instead add --encrypt-to none")
 }
 
 // checkNotRepeated refuses to repeat the rollback that produced the current cluster. If --at is a duration, it denotes a

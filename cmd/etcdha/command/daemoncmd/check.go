@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -78,7 +79,7 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 	}
 
 	if !passed {
-		return errors.Join(err, fail.WithHint(fail.Verificationf("%s is not ready to be used", file), "see the lines marked FAIL"))
+		return errors.Join(err, fail.WithHint(fail.Verificationf("%s is not ready to be used", file), "%s", hintFor(results)))
 	}
 
 	if !done && o.offline {
@@ -87,6 +88,17 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 		console.PrintNext(c.Stdout, "etcdha daemon --config %s", text.Quote(file))
 	}
 	return err
+}
+
+// hintFor returns the hint for a check that has failed.
+func hintFor(results []daemon.Checked) string {
+	hints := []string{"see the lines marked FAIL"}
+	for _, t := range results {
+		if t.Hint != "" && !slices.Contains(hints, t.Hint) {
+			hints = append(hints, t.Hint)
+		}
+	}
+	return strings.Join(hints, "\n")
 }
 
 func printChecked(w io.Writer, f *config.File, results []daemon.Checked) {

@@ -218,7 +218,7 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 			"# If the store needs that CA, copy the file to each control-plane node, and add --"+flag+" FILE.")
 	}
 
-	if !o.seal.Encrypts() && !o.seal.AllowsPlain() { // the stores are directories
+	if !o.seal.IsChosen() { // the stores are directories
 		lines = append(lines, "# The backups are not encrypted. Add --encrypt-to RECIPIENT.")
 	}
 	if f.Clusters[0].Keep.Check() != nil {

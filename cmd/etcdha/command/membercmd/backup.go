@@ -54,7 +54,7 @@ func (o *backupOptions) check(ctx context.Context, c *cmdline.Call) error {
 		return nil
 	case o.noBackup:
 		return fail.Usagef("--store and --no-backup contradict each other")
-	case o.seal.Encrypts() || o.seal.AllowsPlain():
+	case o.seal.IsChosen():
 		return nil
 	case c.DryRun: // opening a store may create it
 		return option.CheckBuckets(c, &o.store, seal.Options{})
@@ -161,8 +161,8 @@ func (o *backupOptions) isWanted() bool { return o.isRequired || !o.store.IsImpl
 
 // tolerate turns an error into a warning if the user has not asked for a backup.
 func (o *backupOptions) tolerate(ctx context.Context, c *cmdline.Call, warning string, err error) error {
-	if errors.Is(err, snapshot.ErrUnencrypted) && o.store.SkipsRefusals && !o.isRequired {
-		c.Log.Warn(warning, "error", err, "hint", fail.Hint(err))
+	if errors.Is(err, snapshot.ErrUnencrypted) && o.store.SkipsIfPlain && !o.isRequired {
+		c.Log.Warn(warning, "error", err, "hint", option.SkippedHint)
 		return nil
 	}
 	if err == nil || ctx.Err() != nil || o.isWanted() {
@@ -188,7 +188,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	}
 
 	o.store.CreatesNothing = o.store.IsImplied()
-	o.store.SkipsRefusals = !o.store.IsTyped(c)
+	o.store.SkipsIfPlain = !o.store.IsTyped(c)
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
 		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)

@@ -17,9 +17,12 @@ import (
 
 // This file applies [snapshot.Catalog.CheckPlain] to a command line.
 
-// CheckBuckets refuses an unencrypted backup in a bucket without opening any store. It does nothing if [Store.SkipsRefusals] is set.
+// SkippedHint is the hint for a store that was skipped because it takes no unencrypted backup.
+const SkippedHint = "pass a public key with --encrypt-to, or set encryption.recipients in the configuration; none chooses plain text"
+
+// CheckBuckets refuses an unencrypted backup in a bucket without opening any store. It does nothing if [Store.SkipsIfPlain] is set.
 func CheckBuckets(c *cmdline.Call, o *Store, sealing seal.Options) error {
-	if o.SkipsRefusals {
+	if o.SkipsIfPlain {
 		return nil
 	}
 
@@ -59,7 +62,7 @@ func AdviseEncryption(c *cmdline.Call, err error) error {
 
 // AllowsPlainCopies reports whether the user has chosen, other than by a flag, that a store takes copies of unencrypted backups.
 func (o *Store) AllowsPlainCopies(url string) bool {
-	if o.hasReceivedNone || os.Getenv(encryptToVariable) == seal.NoRecipients {
+	if o.remoteAllowsPlain || os.Getenv(encryptToVariable) == seal.NoRecipients {
 		return true
 	}
 

@@ -30,7 +30,7 @@ func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot
 // OpenToSave opens the stores for a new backup, and returns the URLs of the available stores. The second result joins the errors
 // of the unavailable stores. The caller reports that error after the save.
 //
-// A store that takes no unencrypted backup makes OpenToSave fail. With [Store.SkipsRefusals], it is skipped with a warning, and
+// A store that takes no unencrypted backup makes OpenToSave fail. With [Store.SkipsIfPlain], it is skipped with a warning, and
 // counts as unavailable only if the backup has no other destination.
 func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, unavailable, err error) {
 	wanted := o.URLs.Value()
@@ -59,7 +59,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		switch err := errs[i]; {
 		case errors.Is(err, storage.ErrUnavailable):
 			unavailable = errors.Join(unavailable, err)
-		case errors.Is(err, snapshot.ErrUnencrypted) && o.SkipsRefusals:
+		case errors.Is(err, snapshot.ErrUnencrypted) && o.SkipsIfPlain:
 			refused = append(refused, err)
 		case err != nil:
 			return nil, nil, AdviseEncryption(c, err)
@@ -82,7 +82,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		return nil, errors.Join(append(refused, unavailable)...), nil
 	}
 	for _, err := range refused {
-		c.Log.Warn("skipping a store", "error", err, "hint", fail.Hint(err))
+		c.Log.Warn("skipping a store", "error", err, "hint", SkippedHint)
 	}
 	return urls, unavailable, nil
 }

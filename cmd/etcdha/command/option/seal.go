@@ -115,6 +115,9 @@ func (o *Seal) PublicKeys() []string {
 // AllowsPlain reports whether the user has chosen unencrypted backups.
 func (o *Seal) AllowsPlain() bool { return !o.Encrypts() && len(o.Recipients.Value()) > 0 }
 
+// IsChosen reports whether the user has decided about encryption, either with recipients or against them.
+func (o *Seal) IsChosen() bool { return o.Encrypts() || o.AllowsPlain() }
+
 // Apply reads the recipients and the signing key, and sets the options for compression, encryption and signing in s.
 func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 	err := checkKnown("encrypt-to", o.Recipients.Value()...)

@@ -55,7 +55,7 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 
 	var urls []string
 	o.cacheDir = b.CacheDir
-	o.hasReceivedNone = b.AllowsPlain
+	o.remoteAllowsPlain = b.AllowsPlain
 	o.received = make(map[string]map[string]string)
 	for i, store := range b.Stores {
 		secrets := make(map[string]string)

@@ -48,8 +48,8 @@ type Store struct {
 	// CreatesNothing keeps a save from creating a missing directory, whose disk may not be mounted.
 	CreatesNothing bool
 
-	// SkipsRefusals makes a save skip the stores that take no unencrypted backup, instead of failing before it begins.
-	SkipsRefusals bool
+	// SkipsIfPlain makes a save skip the stores that take no unencrypted backup, instead of failing before it begins.
+	SkipsIfPlain bool
 
 	WritesIfTyped bool // set by a command that writes only to stores on its command line
 
@@ -67,7 +67,7 @@ type Store struct {
 	// file was ignored, or its keys are for another cluster or store.
 	mayLackKeys bool
 
-	hasReceivedNone bool // etcdha recover has sent --encrypt-to none
+	remoteAllowsPlain bool // etcdha recover has sent --encrypt-to none
 
 	completed map[string]string // maps each given URL to that URL with the configured parameters
 

@@ -35,8 +35,8 @@ func restoreFilesCommand() *cli.Command {
 		UsageText: `etcdha restore files latest --store /var/backups/etcd --identity key.txt
 etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply`,
 		ArgsUsage: "ID",
-		Description: `snapshot save --with-files adds these files to a backup. Without --apply, the command only
-shows what it would do. It never replaces a file.`,
+		Description: `An encrypted backup from a control-plane node includes these files. Without --apply, the
+command only shows what it would do. It never replaces a file.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"},
 			&cli.StringFlag{
@@ -69,7 +69,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		if earlier := source.WithKeys(ctx, src.Catalog, b); earlier != nil {
 			return "unless the CAs were replaced since: etcdha restore files " + earlier.ID + " --apply" + o.source.Store.Repeat(c)
 		}
-		return "to include them in new backups, encrypt these, and take them as root on a control-plane node"
+		return "to include them, take an encrypted backup as root on a control-plane node"
 	}
 	if b.Files == nil {
 		return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID), "%s", elsewhere())

@@ -120,7 +120,7 @@ func (o *salvageOptions) checkHasBackups(c *cmdline.Call, plan *option.Salvage) 
 	}
 
 	// A store that cannot be read may be a directory that the save would create.
-	wouldBePlain := len(o.store.Identities.Value()) > 0 && !o.seal.Encrypts()
+	wouldBePlain := len(o.store.Identities.Value()) > 0 && !o.seal.IsChosen()
 	isEmpty := c.IsTyped("identity") && plan.HasReadStores
 	if !wouldBePlain && !isEmpty {
 		return nil
@@ -226,9 +226,9 @@ func (o *salvageOptions) save(
 	return writer.Save(ctx, s, endpoints)
 }
 
-// wouldBePlain reports whether the newest backup is encrypted, and a new one would not be.
+// wouldBePlain reports whether the newest backup is encrypted, and the user has not decided about the new one.
 func (o *salvageOptions) wouldBePlain(newest *snapshot.Backup) bool {
-	return newest != nil && newest.Encryption != nil && !o.seal.Encrypts()
+	return newest != nil && newest.Encryption != nil && !o.seal.IsChosen()
 }
 
 func quoteAll(args []string) string {

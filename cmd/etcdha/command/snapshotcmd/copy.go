@@ -39,7 +39,7 @@ func copyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "copy",
 		Usage: "copy backups to another store, byte for byte, and verify the copies",
-		UsageText: `etcdha snapshot copy latest --store /var/backups/etcd --to s3://bucket/prefix --encrypt-to age1...
+		UsageText: `etcdha snapshot copy latest --store /var/backups/etcd --to s3://bucket --encrypt-to age1...
 etcdha snapshot copy --all --store /var/backups/etcd --to /mnt/backups`,
 		ArgsUsage: "ID|--all",
 		Description: `Existing copies are skipped. Repeat the command to continue after an interruption, or to

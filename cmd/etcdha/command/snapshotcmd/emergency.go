@@ -29,7 +29,7 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 		case err == nil:
 			joined = append(joined, catalog)
 			left = append(left, urls[i])
-		case errors.Is(err, fail.ErrUsage) && (s.File != "" || s.Out != nil) && !o.store.IsTyped(c):
+		case errors.Is(err, fail.ErrUsage) && o.store.SkipsIfPlain:
 			c.Log.Warn("the emergency backup is saved only to the file, not to this store", "store", catalog.Store.String(), "reason",
 				err, "hint", fail.Hint(err))
 		default:
@@ -60,23 +60,11 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 	}
 
 	listed, err := catalog.Index(ctx)
-	if err != nil {
-		return err
+	if s.SignKey == nil && catalog.IsNewestSigned(listed) {
+		return fail.WithHint(fail.Usagef("existing backups of cluster %s are signed, but this one would not be", catalog.Cluster),
+			"sign it with --sign-key")
 	}
-	slices.SortFunc(listed, func(a, b snapshot.Listing) int { return strings.Compare(b.ID, a.ID) }) // newest first; an ID begins with its time
-
-	for _, l := range listed {
-		b, err := catalog.Read(ctx, l)
-		switch {
-		case err != nil || b.Kind != snapshot.KindOrdinary:
-			continue // try an older backup
-		case l.Signed && s.SignKey == nil:
-			return fail.WithHint(fail.Usagef("existing backups of cluster %s are signed, but this one would not be", catalog.Cluster),
-				"sign it with --sign-key")
-		}
-		return nil
-	}
-	return nil
+	return err
 }
 
 // nameIn returns the cluster name under which a store keeps the backups of the cluster with the given ID. It returns

@@ -60,9 +60,11 @@ func (o *pruneOptions) checkOmittedRules(ctx context.Context, c *cmdline.Call, c
 		return err
 	}
 
-	removesMore := slices.ContainsFunc(plan.Remove(), func(b *snapshot.Backup) bool {
-		return !slices.ContainsFunc(careful.Remove(), func(other *snapshot.Backup) bool { return other.ID == b.ID })
-	})
+	mayRemove := make(map[string]bool)
+	for _, d := range careful.Remove() {
+		mayRemove[d.Backup.ID] = true
+	}
+	removesMore := slices.ContainsFunc(plan.Remove(), func(d snapshot.PruneDecision) bool { return !mayRemove[d.Backup.ID] })
 	if !removesMore && !changesEnd(plan).After(changesEnd(careful)) {
 		return nil
 	}

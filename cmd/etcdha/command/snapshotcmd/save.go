@@ -122,8 +122,11 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	}
 
 	urls, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
-	if err != nil {
+	if err != nil && !o.rescuesToFile(c) {
 		return err
+	}
+	if err != nil {
+		lost, s.Catalogs = err, nil
 	}
 	for _, catalog := range s.Catalogs {
 		option.ShowHidden(c, catalog)(ctx)
@@ -173,6 +176,10 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	}
 	return errors.Join(err, lost)
 }
+
+// rescuesToFile reports whether the command saves an emergency backup to a FILE. No store may prevent that, because the member
+// may not survive until a second attempt.
+func (o *saveOptions) rescuesToFile(c *cmdline.Call) bool { return o.emergency && len(c.Args) > 0 }
 
 func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) error {
 	warnOfOldFile(c, saved)
@@ -229,7 +236,10 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 		if err := o.seal.Apply(s); err != nil {
 			return err
 		}
-		o.store.SkipsRefusals = o.emergency && len(c.Args) > 0 && !o.store.IsTyped(c)
+		if o.rescuesToFile(c) {
+			o.store.SkipsIfPlain = !o.store.IsTyped(c)
+			return nil
+		}
 		return option.CheckBuckets(c, &o.store, s.Seal)
 	}
 	protects, err := o.seal.CheckFile(c)

@@ -1,4 +1,5 @@
 {{- include "etcdha.checkVolumes" . -}}
+{{- /* Only Helm sets .Files. The commands have made this check in Go. */ -}}
 {{- if .Files -}}{{- include "etcdha.checkPlain" (include "etcdha.effective" . | fromJson) -}}{{- end -}}
 apiVersion: v1
 kind: ServiceAccount
