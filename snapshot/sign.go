@@ -50,7 +50,7 @@ func ReadVerifyKeys(name string) ([]ed25519.PublicKey, error) {
 		return nil, err
 	}
 
-	isPEM := bytes.Contains(data, []byte("-----BEGIN"))
+	isPEM := bytes.Contains(data, []byte("-----BEGIN "+textfile.PublicKey))
 	if all, _ := seal.FindVerifyKeys(textfile.Decode(data)); len(all) > 0 && !isPEM {
 		return all, nil
 	}

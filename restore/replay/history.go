@@ -137,8 +137,7 @@ func (h *History) At(revision int64) *Moment {
 func (h *History) Now() (*Moment, error) {
 	revision, until, unsigned := h.end()
 	if unsigned != nil {
-		return nil, fail.WithHint(unsigned, provenHint+"\nif the later changes are from before the cluster began to sign, add --verify-key none",
-			revision)
+		return nil, fail.WithHint(unsigned, provenHint, revision)
 	}
 
 	// Fail if an unreadable backup is newer than the end of the log.

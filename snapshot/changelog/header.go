@@ -142,6 +142,9 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 	return bytes.Clone(line), err
 }
 
+// ErrUnsigned means that a segment lacks a required signature. It is a [fail.ErrVerification].
+var ErrUnsigned = errors.New("is not signed by any of the given keys")
+
 func (l *Log) checkSignature(h *Header) error {
 	if len(l.VerifyKeys) == 0 {
 		return nil
@@ -151,7 +154,7 @@ func (l *Log) checkSignature(h *Header) error {
 	_, signatureHex, _ := bytes.Cut(h.lines[len(line):len(h.lines)-1], []byte(" "))
 	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid signature fails the verification below
 	if !slices.ContainsFunc(l.VerifyKeys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, line, signature) }) {
-		return fail.Verificationf("segment %d is not signed by any of the given keys", h.Number)
+		return fail.Verificationf("segment %d %w", h.Number, ErrUnsigned)
 	}
 
 	return nil

@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 // size of their bodies. It needs no decryption key. It continues after damage, and reports all damage as
 // [fail.ErrVerification].
 //
-// Signatures are checked only after revision base, which should be the revision of the oldest validly signed backup.
+// Signatures are checked only after revision base, which should be that of the backup with which signing began.
 func (l *Log) Verify(ctx context.Context, base int64) (size int64, _ error) {
 	return l.VerifyFrom(ctx, Position{}, base)
 }
@@ -63,6 +64,22 @@ func (l *Log) VerifyFrom(ctx context.Context, from Position, base int64) (size i
 			return size, errors.Join(append(found, err)...)
 		}
 	}
+}
+
+// IsUnsignedAfter reports whether the segment with the first change after a revision lacks a required signature. It returns false
+// if that segment cannot be read.
+func (l *Log) IsUnsignedAfter(ctx context.Context, s Span, revision int64) bool {
+	if len(l.VerifyKeys) == 0 {
+		return false
+	}
+
+	err := l.walk(ctx, s.Position(revision), func(_ *object, h *Header, _ io.Reader) error {
+		if h.Last <= revision {
+			return nil
+		}
+		return cmp.Or(l.checkSignature(h), errStop)
+	})
+	return errors.Is(err, ErrUnsigned)
 }
 
 // copyBody copies the sealed body of a segment to w, and compares it with the header.

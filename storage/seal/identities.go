@@ -64,7 +64,7 @@ func (ids *Identities) AddFile(name string, passphrase Passphrase) error {
 // Len returns the number of identities. An encrypted file counts as one.
 func (ids *Identities) Len() int { return len(ids.all) }
 
-// Recipients returns the public keys of all age identities, X25519 or post-quantum, that are not protected by a passphrase.
+// Recipients returns the public keys of all identities that are not protected by a passphrase.
 func (ids *Identities) Recipients() (all []string) {
 	for _, id := range ids.all {
 		switch id := id.(type) {
@@ -72,6 +72,8 @@ func (ids *Identities) Recipients() (all []string) {
 			all = append(all, id.Recipient().String())
 		case *age.HybridIdentity:
 			all = append(all, id.Recipient().String())
+		case sshIdentity:
+			all = append(all, id.recipient)
 		}
 	}
 	return all
@@ -151,10 +153,24 @@ func parseNativeIdentity(line string) (id age.Identity, err error) {
 	return id, nil
 }
 
+// sshIdentity is an ssh key without a passphrase. Unlike the types of agessh, it knows the text of its public key.
+type sshIdentity struct {
+	age.Identity
+	recipient string
+}
+
+func withPublicKey(id age.Identity, content []byte) (age.Identity, error) {
+	signer, err := ssh.ParsePrivateKey(content)
+	if err != nil {
+		return nil, err
+	}
+	return sshIdentity{id, string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(signer.PublicKey())))}, nil
+}
+
 func parseSSHIdentity(name string, content []byte, ask func() ([]byte, error)) (age.Identity, error) {
 	id, err := agessh.ParseIdentity(content)
 	if err == nil {
-		return id, nil
+		return withPublicKey(id, content)
 	}
 
 	missing, ok := errors.AsType[*ssh.PassphraseMissingError](err)

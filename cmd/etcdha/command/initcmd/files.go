@@ -58,7 +58,7 @@ func loadKey(name string) (key, error) {
 	recipients := identities.Recipients()
 	if len(recipients) == 0 {
 		return key{},
-			fail.WithHint(fail.Usagef("%s exists but is not a key in age-keygen format", name), "give another --recovery-key FILE")
+			fail.WithHint(fail.Usagef("%s exists but is not an age or ssh key without a passphrase", name), "give another --recovery-key FILE")
 	}
 
 	content, err := textfile.Read(name)

@@ -63,8 +63,11 @@ func (s *setup) signed(
 	set.isSigned = true
 	c.VerifyKeys = verifyKeys
 	signed, err := encryptedBackups(ctx, &c, m)
-	if err != nil || len(signed) > 0 {
-		return signed, err
+	if err != nil {
+		return nil, err
+	}
+	if len(signed) > 0 {
+		return signed, checkNoNewerSigner(ctx, &c, all, signed[len(signed)-1])
 	}
 
 	// A file that belongs to another cluster is the more likely mistake.
@@ -74,6 +77,21 @@ func (s *setup) signed(
 	return nil, fail.WithHint(
 		fail.Usagef("no encrypted backup of cluster %s has a signature that matches --verify-key or the recovery key's file", c.Cluster),
 		"anybody who can write to the store can forge such backups; if you know that they are yours, add --verify-key none")
+}
+
+// checkNoNewerSigner refuses if an unknown key has signed a backup after the newest verified one. The signing key has then probably
+// been replaced, and the installation in the verified backup would bring the retired key back.
+func checkNoNewerSigner(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backup, verified *snapshot.Backup) error {
+	listed, err := c.Index(ctx)
+	for _, b := range slices.Backward(all) {
+		isSigned := slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.ID == b.ID && l.Signed })
+		if isSigned && b.Started.After(verified.Started) {
+			return fail.WithHint(fail.Usagef("backup %s is signed with a key that the recovery key's file does not name", b.ID),
+				"if you have replaced the signing key, pass the copy of the file that you saved after that\n"+
+					"if the backup is forged: etcdha snapshot delete %s --verify-key none", b.ID)
+		}
+	}
+	return err
 }
 
 // readRecoveryKey reads the file in --recovery-key, and checks that it holds exactly the recovery key of backup b.
@@ -89,7 +107,7 @@ func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identi
 	node, _ := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey)) // createConfig reports the error
 	switch public := identities.Recipients(); {
 	case len(public) != 1:
-		return nil, fmt.Errorf("%s must contain exactly one key in age-keygen format", s.recoveryKey)
+		return nil, fmt.Errorf("%s must contain exactly one age or ssh key, without a passphrase", s.recoveryKey)
 	case public[0] == node.recipient:
 		return nil, fmt.Errorf("%s contains the node key, not the recovery key", s.recoveryKey)
 	case !isRecipient(public[0], b):

@@ -1,6 +1,7 @@
 package option
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
 // This file copies the user's flags into the commands that hints and remedies suggest. Without those flags, a suggested
@@ -104,6 +106,10 @@ func AddToHints(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		err := action(c)
 		hint := fail.Hint(err)
+		if errors.Is(err, changelog.ErrUnsigned) {
+			err = fail.ReplaceHint(err, "%s", strings.TrimSpace(hint+"\n"+unsignedChangesHint))
+			hint = fail.Hint(err)
+		}
 		if typed := AddTypedFlags(cmdline.NewCall(c), hint); typed != hint {
 			return fail.ReplaceHint(err, "%s", typed)
 		}

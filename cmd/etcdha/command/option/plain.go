@@ -28,7 +28,7 @@ func CheckBuckets(c *cmdline.Call, o *Store, sealing seal.Options) error {
 
 	for _, url := range o.URLs.Value() {
 		if err := checkBucket(url, sealing); err != nil {
-			return AdviseEncryption(c, err)
+			return o.AdviseEncryption(c, err)
 		}
 	}
 	return nil
@@ -44,6 +44,15 @@ func checkBucket(url string, sealing seal.Options) error {
 	return nil
 }
 
+// AdviseEncryption is like the function of that name, but points to the configuration file if the stores are configured. If only one
+// command encrypted, a directory would then refuse the daemon's backups.
+func (o *Store) AdviseEncryption(c *cmdline.Call, err error) error {
+	if o.Settings.Cluster == nil || !errors.Is(err, snapshot.ErrUnencrypted) {
+		return AdviseEncryption(c, err)
+	}
+	return fail.ReplaceHint(err, "%s\nto store only this backup in plain text:\n  %s", fail.Hint(err), plainLine(c))
+}
+
 // AdviseEncryption gives a [snapshot.ErrUnencrypted] a hint with this command line for each choice. It returns other errors as
 // they are.
 func AdviseEncryption(c *cmdline.Call, err error) error {
@@ -51,13 +60,22 @@ func AdviseEncryption(c *cmdline.Call, err error) error {
 		return err
 	}
 
-	line := RetypeWithout(c)
-	encrypted := "to encrypt, add --encrypt-to for each public key of the other backups"
-	if errors.Is(err, snapshot.ErrPlainBucket) {
-		encrypted = fmt.Sprintf("if you have a public key, add --encrypt-to KEY. Otherwise create one, and keep the file %s "+
-			"outside the cluster:\n  %s && %s --recipients-file %[1]s.pub", snapshot.KeyFile, snapshot.NewKeyCommand, line)
+	const public = snapshot.KeyFile + ".pub"
+	var advice string
+	switch line := RetypeWithout(c) + " --recipients-file " + public; {
+	case !errors.Is(err, snapshot.ErrPlainBucket):
+		advice = "to encrypt, add --encrypt-to for each public key of the other backups"
+	case len(readable([]string{public})) > 0:
+		advice = "to encrypt to the key in this directory:\n  " + line
+	default:
+		advice = "if you have a public key, add --encrypt-to KEY. Otherwise create one, and keep the file " + snapshot.KeyFile +
+			" outside the cluster:\n  " + snapshot.NewKeyCommand + " && " + line
 	}
-	return fail.ReplaceHint(err, "%s\nto store the Secrets in plain text:\n  %s --encrypt-to %s", encrypted, line, seal.NoRecipients)
+	return fail.ReplaceHint(err, "%s\nto store the Secrets in plain text:\n  %s", advice, plainLine(c))
+}
+
+func plainLine(c *cmdline.Call) string {
+	return RetypeWithout(c) + " --encrypt-to " + seal.NoRecipients
 }
 
 // AllowsPlainCopies reports whether the user has chosen, other than by a flag, that a store takes copies of unencrypted backups.

@@ -62,7 +62,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		case errors.Is(err, snapshot.ErrUnencrypted) && o.SkipsIfPlain:
 			refused = append(refused, err)
 		case err != nil:
-			return nil, nil, AdviseEncryption(c, err)
+			return nil, nil, o.AdviseEncryption(c, err)
 		case slices.ContainsFunc(s.Catalogs, isGivenTwice):
 			return nil, nil, fail.Usagef("--store %s is given twice", catalog.Store)
 		default:

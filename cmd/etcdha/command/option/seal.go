@@ -142,7 +142,8 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 	if o.SignKey != "" {
 		s.SignKey, err = snapshot.ReadSignKey(o.SignKey)
 		if err != nil {
-			return err
+			return fail.WithHint(err, "copy the signing key from another node, or pass --sign-key FILE\n"+
+				"for a snapshot without a signature, run: etcdha snapshot save FILE")
 		}
 	}
 

@@ -179,6 +179,9 @@ func (o options) withoutFile(c *cmdline.Call, r *request, s Settings, err error)
 		return fail.ReplaceHint(err, "fix the file, because it may have the keys of this store. "+
 			"To go on without it, add your keys to this line:\n  %s --config %s", RetypeWithout(c), os.DevNull)
 	}
+	if s.IsDefault && s.isRequired {
+		return fail.WithHint(err, "fix the file. To go on without it, pass --store, the keys, and --config %s", os.DevNull)
+	}
 
 	if o.store != nil {
 		o.store.mayLackKeys = true

@@ -17,6 +17,8 @@ import (
 // NoVerifyKey is the value of --verify-key that turns off the check of signatures.
 const NoVerifyKey = "none"
 
+const unsignedChangesHint = "to read changes from before the cluster began to sign, add --verify-key " + NoVerifyKey
+
 // AcceptsUnsigned reports whether the user has turned off the check of signatures.
 func (o *Store) AcceptsUnsigned() bool {
 	return slices.Equal(o.VerifyKeys.Value(), []string{NoVerifyKey})

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -56,7 +55,7 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 	}
 
 	if err := catalog.CheckPlain(ctx, s.Seal); err != nil {
-		return option.AdviseEncryption(c, err)
+		return o.store.AdviseEncryption(c, err)
 	}
 
 	listed, err := catalog.Index(ctx)
