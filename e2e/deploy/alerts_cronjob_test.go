@@ -32,6 +32,7 @@ func cronJobRules(t *testing.T, spec, timeZone string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	e2etest.WriteFile(t, file, fmt.Sprintf(`stores: {s: {url: "s3://backups/etcd"}}
+defaults: {encryption: {recipients: [none]}}
 clusters:
 - {name: production, endpoints: ["https://192.0.2.21:2379"], stores: [s], jobs: {timeZone: %s, snapshot: {schedule: %q}}}
 `, timeZone, spec))

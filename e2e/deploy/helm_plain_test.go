@@ -13,7 +13,7 @@ import (
 
 // The chart refuses the unencrypted backups that the commands refuse, and no others.
 func TestChartRefusesTheSameBuckets_long(t *testing.T) {
-	stores := []string{"s3://backups/etcd", "azblob://backups/etcd?account=a", "file:///var/backups/etcd", "${STORE}"}
+	stores := []string{"s3://backups/etcd", "azblob://backups/etcd?account=backups", "file:///var/backups/etcd", "${STORE}"}
 	settings := []struct{ defaults, cluster string }{
 		{"", "jobs: {snapshot: {schedule: '@hourly'}}"},
 		{"", "jobs: {verify: {schedule: '@hourly'}}"},

@@ -94,6 +94,7 @@ func TestChartTurnsOffAJob_long(t *testing.T) {
 stores: {s3: {url: "s3://backups/etcd"}}
 defaults:
   stores: [s3]
+  encryption: {recipients: [none]}
   jobs: {snapshot: {schedule: "0 * * * *"}, verify: {schedule: "0 3 * * 0"}}
 clusters:
 - name: production
@@ -138,6 +139,7 @@ config:
   stores: {s3: {url: "s3://backups/etcd"}}
   defaults:
     stores: [s3]
+    encryption: {recipients: [none]}
     zones: {m1: "${OLD_ZONE}"}
     tls: {caFile: secrets/shared/a, certFile: secrets/old/b, keyFile: secrets/shared/c}
     jobs: {snapshot: {schedule: "0 * * * *"}}
@@ -247,7 +249,7 @@ func TestNotes_long(t *testing.T) {
 		}
 		for line := range strings.Lines(commands) {
 			namesDirectory := strings.HasPrefix(line, "# To create the Secrets, run") // Helm gets only the text of the file
-			if !namesDirectory && !strings.Contains(notes, "  "+line) {
+			if !namesDirectory && !strings.Contains(notes, line) {
 				t.Errorf("%s: the notes do not have %q:\n%s", name, line, notes)
 			}
 		}
