@@ -91,6 +91,7 @@ clusters:
   endpoints: %s
   tls: %s
   stores: [azure]
+  encryption: {recipients: [none]}
   capture: true
   jobs: {snapshot: {schedule: "@yearly"}}
 `

@@ -50,7 +50,7 @@ func TestKilledPrune_long(t *testing.T) {
 		}},
 		{"in azblob", func(t *testing.T, n int) e2etest.Place {
 			p := azurePlace(azurite, fmt.Sprintf("store-%d", n))
-			e2etest.MustEtcdha(t, "snapshot", "copy", "--all", "--store="+template, "--to="+p.URL)
+			e2etest.MustEtcdha(t, "snapshot", "copy", "--all", e2etest.Plain, "--store="+template, "--to="+p.URL)
 			return p
 		}},
 	} {

@@ -96,7 +96,7 @@ func TestKilledCopy_long(t *testing.T) {
 			source := way.from.Objects(t)
 			ids := e2etest.BackupIDs(t, way.from.URL)
 			copyTo := func(p e2etest.Place) []string {
-				return []string{"snapshot", "copy", "--all", "--store=" + way.from.URL, "--to=" + p.URL}
+				return []string{"snapshot", "copy", "--all", e2etest.Plain, "--store=" + way.from.URL, "--to=" + p.URL}
 			}
 			k.undisturbed(copyTo(way.to(0)))
 			for chain := 1; k.kills < *kills; chain++ {

@@ -67,6 +67,7 @@ clusters:
   endpoints: %s
   tls: %s
   stores: [disk, bucket]
+  encryption: {recipients: [none]}
   jobs: {snapshot: {schedule: "@every 5s"}}
 `
 

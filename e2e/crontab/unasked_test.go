@@ -170,7 +170,7 @@ func (s *site) refuseForSeconds() {
 	}})
 
 	config := s.writeConfig(fmt.Sprintf(`{stores: {main: {url: %q}, bucket: {url: %q}}, clusters: [{name: default, endpoints: [%q],
-  tls: {insecureTransport: true}, stores: [main, bucket], jobs: {snapshot: {schedule: "@daily"}}}]}`,
+  tls: {insecureTransport: true}, stores: [main, bucket], encryption: {recipients: [none]}, jobs: {snapshot: {schedule: "@daily"}}}]}`,
 		s.store, proxy.URL("backups", "etcd"), s.member.url))
 	s.now = s.now.Add(day)
 	key := s.work(s.member)

@@ -37,6 +37,7 @@ clusters:
   endpoints: %s
   tls: %s
   stores: [s3]
+  encryption: {recipients: [none]}
   jobs:
     snapshot: {schedule: "@daily"}
 `

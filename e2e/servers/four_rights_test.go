@@ -59,7 +59,7 @@ func (s server) fourRights(t *testing.T) {
 	run("snapshot", "copy", "--all", "--to", copies)
 
 	u.warns(t, 1, "snapshot", "prune", "--keep-last=1", "--apply", "--store", copies)
-	e2etest.WriteFile(t, config, strings.Replace(string(e2etest.ReadFile(t, config)), "keep: {", "keep: {last: 1} # ", 1))
+	e2etest.WriteFile(t, config, strings.Replace(string(e2etest.ReadFile(t, config)), "keep: {", "keep: {last: 1, moments: 0} # ", 1))
 	e2etest.ExpectAll(t, u.warns(t, 1, "daemon", "--config", config, "--leader-elect=false", "--once", "prune"), "main: 1 backup removed")
 	left := e2etest.BackupIDs(t, c.Store)
 	expectKeys(t, "the backups after both prunes", e2etest.BackupIDs(t, copies), left...)

@@ -93,7 +93,7 @@ func (s server) policyOfInit(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "config.yaml")
 	c.Store = s.URL(locked, "init", lockForAMonth...).String()
 	daemon := s.addUser(t, e2etest.MustEtcdha(t, "init", "--config", config, "--store", c.Store, "--print", "policy"))
-	daemon.can(t, "Backup", e2etest.With(c.Flags(), "snapshot", "save", "--store", s.URL(locked, "init").String())...)
+	daemon.can(t, "Backup", e2etest.With(c.Flags(), "snapshot", "save", e2etest.Plain, "--store", s.URL(locked, "init").String())...)
 	c.Put("/saved", "again")
 	daemon.can(t, "restored and compared", e2etest.With(c.Flags(), "init", "--config", config, "--store", c.Store, "--cluster=default")...)
 	edit := func(pairs ...string) {
