@@ -35,10 +35,13 @@ type Contents struct {
 
 // ReadFiles reads the named host files. If some files are unreadable, it returns the remaining files together with a usage
 // error. The result is nil if no file was read. Call [Contents.CheckOwner] before saving the files.
-func (c Contents) ReadFiles() (*snapshot.Files, error) {
+func (c Contents) ReadFiles() (*snapshot.Files, error) { return c.readFiles(slog.LevelWarn) }
+
+// readFiles logs at omittedLevel the files that a preset leaves out, such as the key of an external CA.
+func (c Contents) readFiles(omittedLevel slog.Level) (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(c.Files)
 	for _, name := range omitted {
-		c.Log.Warn("the control plane uses a file that the backup does not include", "file", name)
+		c.Log.Log(context.Background(), omittedLevel, "the control plane uses a file that the backup does not include", "file", name)
 	}
 	for _, name := range names {
 		c.Log.Log(context.Background(), c.Level, "adding a file to the backup", "file", name)

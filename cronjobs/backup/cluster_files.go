@@ -25,7 +25,7 @@ import (
 // [Contents.ReadFiles]. Call it for every encrypted backup. It adds nothing if c.Files has [installer.NoPreset], or if this host
 // is not a node of that control plane.
 //
-// The error says what the result lacks. Nobody has asked for these files, so it is a reason for a warning, and not for a failure.
+// The error says what the result lacks. Nobody has asked for these files, so it must not prevent the backup.
 func (c Contents) AddClusterFiles(
 	ctx context.Context, named *snapshot.Files, clusterID uint64, endpoints []string,
 ) (*snapshot.Files, error) {
@@ -34,7 +34,7 @@ func (c Contents) AddClusterFiles(
 	}
 
 	found, doubt := c.FindClusterFiles(ctx, clusterID, endpoints)
-	files, unread := Contents{Files: found, Log: c.Log, Level: c.Level}.ReadFiles()
+	files, unread := Contents{Files: found, Log: c.Log, Level: c.Level}.readFiles(slog.LevelInfo)
 	if named != nil && files != nil {
 		// The caller has already reported the named files that are unreadable.
 		files, _ = Contents{Files: slices.Concat(c.Files, found), Log: slog.New(slog.DiscardHandler)}.ReadFiles()
@@ -42,7 +42,25 @@ func (c Contents) AddClusterFiles(
 			unread = errors.New("they are too large together with the other host files")
 		}
 	}
+	if unread != nil && slices.Contains(found, kubeadm.Word) && lacksEncryptionFile() {
+		unread = errors.Join(ErrSecretsLost, unread)
+	}
 	return cmp.Or(files, named), errors.Join(doubt, unread)
+}
+
+// ErrSecretsLost means that a backup lacks the keys for encryption at rest, without which its Secrets are lost with the nodes.
+var ErrSecretsLost = errors.New("the configuration for encryption at rest cannot be read")
+
+// lacksEncryptionFile reports whether this host's kube-apiserver names a configuration for encryption at rest that this process
+// cannot read.
+func lacksEncryptionFile() bool {
+	f := host.FindAPIServer()
+	if f == nil {
+		return false
+	}
+
+	name := host.EncryptionFile(f)
+	return name != "" && len(host.MissingFiles([]string{name})) > 0
 }
 
 // FindClusterFiles returns the presets and paths that stand for this host's CAs and keys, except those in c.Files. It returns

@@ -33,7 +33,7 @@ const accessHint = "A pod can read a file if you add its path to files or --with
 	"The service cannot read some places, such as /home and /root. To grant access, run as root on each host: etcdha init"
 
 // AddClusterFiles adds the control plane's CAs and keys to the result of [Worker.KeptFiles], if the backups are encrypted. The
-// error says what the result lacks, and must not fail a run. See [backup.Contents.AddClusterFiles].
+// error says what the result lacks. See [backup.Contents.AddClusterFiles].
 func (w *Worker) AddClusterFiles(named *snapshot.Files) (*snapshot.Files, error) {
 	if w.seal.Recipients == nil {
 		return named, nil

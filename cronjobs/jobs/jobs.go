@@ -65,8 +65,8 @@ type Options struct {
 	// keys are logged instead.
 	OnEncryption func(snapshot.Check)
 
-	// RequiresKeys makes the rehearse job fail if the host files of the backup cannot decrypt its Kubernetes objects. A single
-	// run has no other way to alert, whereas a daemon alerts on the rehearsal's report.
+	// RequiresKeys makes the jobs snapshot and rehearse fail if the backup's host files cannot decrypt its Kubernetes objects.
+	// A single run has no other way to alert, whereas a daemon alerts on the rehearsal's report.
 	RequiresKeys bool
 }
 

@@ -96,7 +96,11 @@ func (w *Worker) newSnapshotRun(ctx context.Context, run cronjobs.Run) (*snapsho
 	s.files, err = w.KeptFiles()
 	s.filesErr = backup.Incomplete(s.files, err)
 	s.files, s.keysErr = w.AddClusterFiles(s.files)
-	w.warnOfMissingKeys(s.keysErr)
+	if w.RequiresKeys && errors.Is(s.keysErr, backup.ErrSecretsLost) {
+		s.filesErr = errors.Join(s.filesErr, backup.Incomplete(s.files, s.keysErr))
+	} else {
+		w.warnOfMissingKeys(s.keysErr)
+	}
 	return s, nil
 }
 

@@ -57,9 +57,9 @@ var sealings = []struct {
 	{"zstd in age", "db.zst.age", func(k e2etest.Keyring) []string {
 		return []string{"--encrypt-to=" + k.Recipient, "--with-files=" + k.Verify}
 	}},
-	{"zstd", "db.zst", func(e2etest.Keyring) []string { return nil }},
+	{"zstd", "db.zst", func(e2etest.Keyring) []string { return []string{e2etest.Plain} }},
 	{"age", "db.age", func(k e2etest.Keyring) []string { return []string{"--compress=none", "--encrypt-to=" + k.Recipient} }},
-	{"plain", "db", func(e2etest.Keyring) []string { return []string{"--compress=none"} }},
+	{"plain", "db", func(e2etest.Keyring) []string { return []string{"--compress=none", e2etest.Plain} }},
 }
 
 // TestRecoverByHand_long runs the script for each way to store a backup, from a directory and from a bucket. etcd

@@ -64,9 +64,16 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 		return err
 	}
 
+	// The endpoints have just answered, so they are asked first. Another server may be down, and would cost a timeout.
+	isEndpoint := func(server string) bool {
+		return slices.ContainsFunc(endpoints, func(url string) bool { return apiserver.SameServers([]string{server}, []string{url}) })
+	}
+	others := slices.DeleteFunc(slices.Clone(servers), isEndpoint)
+	known := slices.DeleteFunc(slices.Clone(servers), func(server string) bool { return !isEndpoint(server) })
+
 	dialer := apiserver.NewDialer(f, queryTimeout)
 	var queryErrs []error
-	for _, server := range servers {
+	for _, server := range slices.Concat(known, others) {
 		answer, err := dialer.Ask(ctx, server)
 		switch answer.ClusterID {
 		case clusterID:
@@ -87,10 +94,8 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 		// while a snapshot is being salvaged from its data.
 		return nil
 	}
-	for _, endpoint := range endpoints {
-		if slices.ContainsFunc(servers, func(server string) bool { return apiserver.SameServers([]string{server}, []string{endpoint}) }) {
-			return nil
-		}
+	if len(known) > 0 {
+		return nil
 	}
 
 	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster being backed up. "+

@@ -15,8 +15,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -113,18 +111,14 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 func (o *kubeadmOptions) addEncryption(d *draft) error {
 	const hint = "give a public key: the output of age-keygen -y, or an ssh public key"
 
-	// The cluster is known to be kubeadm's. Naming its preset makes a Job fail if it cannot read a key: few read the log of a
-	// Job that succeeds.
 	var files []string
-	isDecided := slices.Contains(o.files.Value(), installer.NoPreset) || slices.Contains(o.files.Value(), kubeadm.Word)
-	if o.seal.Encrypts() && !isDecided {
-		files = append(files, config.Quote(kubeadm.Word))
-	}
 	for _, name := range o.files.Value() {
 		files = append(files, config.Quote(name))
 	}
 	if len(files) > 0 {
 		d.add(origin{"--with-files", "add --encrypt-to RECIPIENT"}, "  files: ["+strings.Join(files, ", ")+"]")
+	} else if o.seal.Encrypts() {
+		d.add(origin{}, "  files: []  # beside the node's CAs and keys, which [none] would leave out")
 	}
 
 	switch {

@@ -61,6 +61,8 @@ type settings struct {
 
 	contents map[string]string // contents of the secret files, by path
 
+	hasChanges bool // the store has captured changes of the cluster
+
 	hadKeys  bool // the cluster has encrypted backups
 	isSigned bool // the signatures of these backups were verified
 
@@ -116,6 +118,9 @@ func (s *setup) writeNew(ctx context.Context, set *settings, content string, nod
 	}
 	if set.KeepAllBefore != "" {
 		s.ok("retention", "prune keeps all earlier backups and changes until you delete keepAllBefore from %s", s.config)
+	}
+	if set.hasChanges {
+		s.warn("retention", "changes can be deleted only from the oldest one onward, so the store grows until you delete keepAllBefore")
 	}
 	if s.DryRun {
 		_, err := fmt.Fprintf(console.Verbatim(s.out), "\n%s\n", content)

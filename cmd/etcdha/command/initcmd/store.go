@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/probe"
@@ -157,6 +158,7 @@ func (s *setup) checkName(ctx context.Context, set *settings, store storage.Stor
 		return err
 	}
 
+	set.hasChanges, _ = changelog.Exists(ctx, store, catalog.Cluster) // an error only suppresses a warning
 	set.catalogs = []*snapshot.Catalog{catalog}
 	return s.checkRecoveryKey(ctx, set, catalog, cluster.Newest())
 }
