@@ -50,8 +50,8 @@ func ReadVerifyKeys(name string) ([]ed25519.PublicKey, error) {
 		return nil, err
 	}
 
-	isPEM := bytes.Contains(data, []byte("-----BEGIN "+textfile.PublicKey))
-	if all, _ := seal.FindVerifyKeys(textfile.Decode(data)); len(all) > 0 && !isPEM {
+	isIdentity := !bytes.Contains(data, []byte("-----BEGIN")) || bytes.Contains(data, []byte("-----BEGIN OPENSSH"))
+	if all, _ := seal.FindVerifyKeys(textfile.Decode(data)); len(all) > 0 && isIdentity {
 		return all, nil
 	}
 

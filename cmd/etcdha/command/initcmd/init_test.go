@@ -67,7 +67,7 @@ func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
 	write(t, "both", other.content+first.content)
 	before := filesHere(t)
 
-	for file, want := range map[string]string{recoveryKey: "no such file", nodeKey: "node key", "other": "cannot decrypt", "both": "one key"} {
+	for file, want := range map[string]string{recoveryKey: "no such file", nodeKey: "node key", "other": "cannot decrypt", "both": "one age"} {
 		_, err = runInit(t, "--endpoints="+endpoint, "--store=backups", "--cluster=shop", "--recovery-key="+file)
 		expect.Contains(t, err, "this cluster already has backup keys", want)
 	}
@@ -102,10 +102,10 @@ func TestAMistakeOrADryRunWritesNothing(t *testing.T) {
 	endpoints := "--endpoints=" + etcdtest.Start(t, nil)
 	write(t, "notes.txt", "not a key")
 	for want, flags := range map[string][]string{
-		"no store given":                    nil,
-		"missing":                           {"--store=missing/backups"},
-		"produce an invalid configuration":  {"--store=backups", "--webhook=no-url"},
-		"notes.txt exists but is not a key": {"--store=backups", "--recovery-key=notes.txt"},
+		"no store given":                     nil,
+		"missing":                            {"--store=missing/backups"},
+		"produce an invalid configuration":   {"--store=backups", "--webhook=no-url"},
+		"notes.txt exists but is not an age": {"--store=backups", "--recovery-key=notes.txt"},
 	} {
 		_, err := runInit(t, append(flags, endpoints)...)
 		expect.Contains(t, err, want)
