@@ -54,7 +54,7 @@ func (s *flakyStore) Open(ctx context.Context, key string) (io.ReadCloser, error
 
 const lineageName = "7-2"
 
-var plain = seal.Options{Compression: seal.None}
+var plain = seal.Options{Compression: seal.None, AllowsPlain: true}
 
 // toLostKey encrypts to a key that the catalog does not have.
 func toLostKey() seal.Options {
