@@ -109,7 +109,7 @@ func (s server) policyOfInit(t *testing.T) {
 	c.OpenFlags = []string{"--identity", filepath.Join(daemon.dir, "etcdha-recovery-key.txt")}
 	daemon.capture(c, "snapshot", "capture", "--config", config, "--interval=100ms")
 
-	edit("# extendLocks", "extendLocks", "keep: {", "keep: {last: 1} # ")
+	edit("# extendLocks", "extendLocks", "keep: {", "keep: {last: 1, moments: 0} # ", "keepAllBefore:", "# ")
 	daemon.can(t, "1 backup removed", job("prune")...)
 	edit("lock-for=30d", "lock-for=730h")
 	daemon.can(t, " extended", job("prune")...)
