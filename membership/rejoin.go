@@ -141,7 +141,7 @@ func (o *Observation) rejoinProblems(m *Member, nextFlags []string) (found []Fin
 
 	switch {
 	case fitPeerURLs(nextFlags, m.PeerURLs):
-		// The flags for the next start make the member listen at its peer URLs, so there is no problem to report.
+		// The flags for the next start already make the member listen at its peer URLs.
 	case m.movedTo != "":
 		found = append(found, movedFinding(o, m))
 	case o.hasClosedPort(m):

@@ -103,7 +103,7 @@ func (c Contents) FindClusterFiles(ctx context.Context, clusterID uint64, endpoi
 	return slices.DeleteFunc(found, isNamed), errors.Join(err, installerErr, unitErr)
 }
 
-// kubeadmUses calls uses with the static pod of this host's kube-apiserver. It returns false if there is no such pod.
+// kubeadmUses reports the result of uses for this host's static pod of kube-apiserver, or false if the host lacks that pod.
 func kubeadmUses(uses func(*etcdservers.File) (bool, error)) (bool, error) {
 	name := staticpod.Find(host.Root, "kube-apiserver")
 	if !host.HasContent(name) {

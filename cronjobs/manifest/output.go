@@ -22,7 +22,7 @@ type Manifest struct {
 // commands are followed by warnings, which begin with #.
 func (m *Manifest) Prepare() []string { return slices.Concat(m.commands, m.warnings) }
 
-// Recovery returns comments with the command that restores each cluster after its etcd is lost, and with what that command needs.
+// Recovery returns comment lines that show how to restore each cluster after its etcd is lost.
 func (m *Manifest) Recovery() []string { return m.recovery }
 
 // maxAnnotations is the Kubernetes limit on the total size of an object's annotations, in bytes.

@@ -32,7 +32,7 @@ type Policy struct {
 	// newest backup that is not an emergency backup and has not failed a check. The window has no end.
 	//
 	// The rule keeps the fewest backups from which replaying the change log reaches every point in the window, and one
-	// that takes over when the window moves on. If there is no change log, it keeps every backup in the window.
+	// that takes over when the window moves on. Without a change log, it keeps every backup in the window.
 	//
 	// If Moments is zero, [DefaultMoments] applies, but only to captured changes: without a change log, it keeps no backup.
 	Moments time.Duration

@@ -125,7 +125,7 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 	})
 	if partial, ok := errors.AsType[*kubernetes.PartialError](err); ok {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-			"to print the objects from before the deletion:\n  %s --before %d\nto print only those that are left:\n  %[1]s --rev %[3]d",
+			"to print the objects from before the deletion:\n  %s --before %d\nto print only the remaining objects:\n  %[1]s --rev %[3]d",
 			option.RetypeWithout(c, "at", "before"), partial.Began, e.Revision)
 	}
 	if err != nil {
