@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/testing/must"
+	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
 func TestPrivateClosesOnlyARegularFileThatItWrites(t *testing.T) {
@@ -48,10 +49,11 @@ func TestPrivateClosesOnlyARegularFileThatItWrites(t *testing.T) {
 
 // Not even root can change the mode of a file in /proc. The file has the name of this process, so it is written back as it is.
 func TestPrivateWritesToAFileThatItCannotClose(t *testing.T) {
+	need.Linux(t)
 	const name = "/proc/self/comm"
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	defer f.Close()
 
