@@ -219,18 +219,7 @@ func (c *Catalog) copyManifest(ctx context.Context, b *Backup, to *Catalog, mani
 // The prune makes the opposite check: after deleting the data, it looks for a new manifest. At least one of the two checks
 // therefore detects the race; see [Catalog.removeUncommitted].
 func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
-	key := path.Join(b.prefix, b.Stored.Name)
-	if store, ok := c.Store.(storage.Ranger); ok && store.ReadRange(ctx, key, make([]byte, 1), 0) == nil {
-		// The data exists. Reading one byte has shown this without calling Open, which would start a download that the
-		// provider bills for.
-		return nil
-	}
-
-	data, err := c.Store.Open(ctx, key)
-	if err == nil {
-		data.Close()
-		return nil
-	}
+	err := c.readFirstByte(ctx, path.Join(b.prefix, b.Stored.Name))
 	if !errors.Is(err, storage.ErrNotExist) {
 		return err
 	}

@@ -146,6 +146,34 @@ func (c *Catalog) CheckStored(ctx context.Context, b *Backup) error {
 	return checkStored(b, meter.Sum())
 }
 
+// CheckReadable returns an error unless the store delivers the manifest and the data of a backup right now. A store can list
+// objects that it refuses to deliver. CheckReadable reads only the first byte of the data, so it finds no damage.
+func (c *Catalog) CheckReadable(ctx context.Context, b *Backup) error {
+	if _, _, err := c.readManifest(ctx, b.prefix); err != nil {
+		return err
+	}
+	return c.readFirstByte(ctx, path.Join(b.prefix, b.Stored.Name))
+}
+
+// readFirstByte reads one byte of an object. It prefers a ranged read, because Open starts a download that the provider bills for.
+func (c *Catalog) readFirstByte(ctx context.Context, key string) error {
+	first := make([]byte, 1)
+	if store, ok := c.Store.(storage.Ranger); ok {
+		if err := store.ReadRange(ctx, key, first, 0); !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
+
+	data, err := c.Store.Open(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+
+	_, err = io.ReadFull(data, first)
+	return err
+}
+
 // CanOpen reports whether the backup is unencrypted or the catalog has identities to try on it.
 func (c *Catalog) CanOpen(b *Backup) bool { return b.Encryption == nil || c.Identities != nil }
 

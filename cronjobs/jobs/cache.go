@@ -34,6 +34,8 @@ type cache struct {
 	listings *listings
 	owner    atomic.Pointer[ownership] // nil until the store has been read
 
+	withheldSince atomic.Pointer[time.Time] // when the newest backup became unreadable; nil if it is readable
+
 	hidden hidden.View
 	search atomic.Pointer[search] // nil before the first search, and if the store is not versioned
 

@@ -263,6 +263,36 @@ func TestBackupStaysVerifiedWhileItsReportIsUnreadable(t *testing.T) {
 	}
 }
 
+// The daemon has read the newest backup once. Then the store still lists it, but refuses one of its objects.
+func TestObservationReadsTheNewestBackupAgain(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "local")
+	newest := w.save(2)[1]
+
+	var refused atomic.Value
+	refused.Store("nothing")
+	w.through("local", &faulty{open: func(_ context.Context, key string) error {
+		if strings.HasSuffix(key, newest+"/"+refused.Load().(string)) {
+			return storage.ErrUnavailable
+		}
+		return nil
+	}})
+	worker := w.worker()
+	observe := func() status.Withheld { return worker.Observe(t.Context()).Stores[0].Withheld }
+
+	for _, object := range []string{"db.zst", "manifest.json"} {
+		refused.Store("nothing")
+		expect.Equal(t, "before "+object+" is refused", observe(), status.Withheld{})
+
+		refused.Store(object)
+		first := observe()
+		expect.Equal(t, object+": backup", first.ID, newest)
+
+		w.advance(time.Minute)
+		expect.Equal(t, object+": start of the failures", observe().Since, first.Since)
+	}
+}
+
 // A backup whose manifest cannot be read for a moment may be that of the slot. No second one is taken.
 func TestUnreadableBackupOfTheSlot(t *testing.T) {
 	t.Parallel()

@@ -113,6 +113,7 @@ func (w *Worker) observeStore(ctx context.Context, s *configuredStore) status.St
 
 	seen.Earlier = seen.EarlierLineages()
 	if err == nil {
+		seen.Withheld = w.readNewest(ctx, s, seen.Latest(status.Listed), all)
 		seen.Disk = w.observeStoreDisk(ctx, s)
 		w.addLogSizes(ctx, s, seen.Earlier)
 	}

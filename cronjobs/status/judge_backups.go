@@ -279,6 +279,7 @@ func (j *judgement) checkStores() {
 			j.add(Warning, daemonLogHint, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
 
+		j.checkWithheld(s)
 		if s.Unread > 0 {
 			j.add(Warning, "to list the entries: etcdha snapshot list --store URL",
 				"%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)

@@ -179,6 +179,9 @@ type Store struct {
 
 	Unread int // number of backups that cannot be read
 
+	// Withheld is set if the store lists its newest backup, but did not deliver it at the time Read.
+	Withheld Withheld
+
 	// Namesakes lists other clusters that use this cluster's name in the store, newest first. Backups omits their backups.
 	Namesakes []Namesake
 

@@ -36,6 +36,12 @@ var Situations = []Situation{
 	}},
 	{"wrong identity", status.Danger, "this host cannot verify or restore any backup",
 		func(c *status.Cluster) { c.KeyErr = "no key in identityFiles can decrypt the backups" }},
+	{"newest withheld", status.Warning, "the newest backup in s3 cannot be read: access denied", func(c *status.Cluster) {
+		c.Stores[0].Withheld = status.Withheld{ID: "newest", Err: "access denied", Since: c.Stores[0].Read}
+	}},
+	{"newest long withheld", status.Danger, "the newest backup in s3 cannot be read", func(c *status.Cluster) {
+		c.Stores[0].Withheld = status.Withheld{ID: "newest", Err: "access denied", Since: c.Stores[0].Read.Add(-time.Minute)}
+	}},
 	{"overdue", status.Danger, "the backup is overdue: the newest one is 9 hours old", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Backups = s.Backups[:len(s.Backups)-9] })
 		failed(c.Job(jobname.Snapshot), "other", "connect to m1: connection refused", "is etcd running?")

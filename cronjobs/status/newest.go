@@ -1,0 +1,69 @@
+package status
+
+import (
+	"time"
+
+	"github.com/etcdha/etcdha/internal/finding"
+)
+
+// Withheld describes a newest backup that its store lists, but does not deliver. The zero value means that it was delivered.
+type Withheld struct {
+	ID        string
+	Err, Hint string
+	Since     time.Time // when the first of the consecutive reads failed
+}
+
+// withheldLimit is how long reads of the newest backup must have failed to be a danger, which calls the webhooks.
+const withheldLimit = time.Minute
+
+// CanRestore reports whether the last read of the store is recent and has worked, also for the newest backup.
+func (s *Store) CanRestore(now time.Time) bool {
+	return s.InSight(now) && s.Err == "" && s.Withheld.Err == ""
+}
+
+// checkWithheld adds a reason if a store does not deliver its newest backup.
+func (j *judgement) checkWithheld(s *Store) {
+	w := s.Withheld
+	if w.Err == "" {
+		return
+	}
+
+	level := Warning
+	if s.Read.Sub(w.Since) >= withheldLimit {
+		level = Danger
+	}
+
+	hint := lines(w.Hint, "to try again: etcdha snapshot verify "+w.ID)
+	j.addWithError(level, hint, w.Err, "the newest backup in %s cannot be read", s.Name)
+	j.setTopic(finding.StoreDown, s.Name)
+}
+
+// JudgeNewest lists the problems of a store's newest backup, for a user who has no configuration. s needs only the newest trusted
+// backup, and the newest backup if that is suspicious. lastRun is the last run of the snapshot job, or nil.
+func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) []Reason {
+	j := &judgement{Cluster: &Cluster{Observation: Observation{Stores: []Store{s}}}, now: now}
+	const findWriter = "check the cron line or the CronJob that takes the backups; to take one now: etcdha snapshot save"
+
+	b := s.Latest(Failed)
+	switch {
+	case b == nil && (s.Withheld.Err != "" || s.Suspicious() != nil):
+		// The checks below report why no backup counts.
+	case len(s.Backups) == 0:
+		j.add(Danger, findWriter, "there is no backup")
+	case b == nil:
+		j.add(Warning, "check the clocks of this host and of the host that takes the backups", "the newest backup is dated in the future")
+	case b.Rung == Failed:
+		j.add(Danger, damageHint(b.ID), "the newest backup is damaged")
+	case now.Sub(b.Started) > maxAge:
+		j.add(Danger, lines(findWriter, "if that age is normal, raise --max-age"), "the newest backup is too old: %s", Age(now.Sub(b.Started)))
+	}
+
+	j.checkWithheld(&s)
+	j.checkDataLoss()
+
+	hasFailed := lastRun != nil && !lastRun.Passed
+	if hasFailed && (b == nil || lastRun.Finished.After(b.Started)) {
+		j.addWithError(Warning, lastRun.Hint, lastRun.Error, "the last scheduled backup failed %s", Relative(lastRun.Finished, now))
+	}
+	return j.reasons
+}
