@@ -22,11 +22,11 @@ type Foreign struct {
 	MaxAge time.Duration
 }
 
-// defaultMaxAge is the default for [Foreign.MaxAge]. It allows a daily snapshot to be an hour late.
-const defaultMaxAge = 25 * time.Hour
+// DefaultMaxAge is how old the newest backup may be if its schedule is unknown. It allows a daily backup to be an hour late.
+const DefaultMaxAge = 25 * time.Hour
 
 func (f *Foreign) shape() *shape {
-	f.MaxAge = defaultMaxAge
+	f.MaxAge = DefaultMaxAge
 
 	return &shape{"foreign", []key{
 		scalar("store", aText, &f.Store, func(r *reader, v value) (Store, bool) {

@@ -22,6 +22,7 @@ func TestEveryCommandIsWalked(t *testing.T) {
 
 	walked := []string{"init", "cronjob manifest"} // they make a configuration from their flags
 	walked = append(walked, "recover read")        // only init runs it, with --config
+	walked = append(walked, "status")              // --store changes its job, so the script runs only that form
 	for _, line := range regexp.MustCompile(`(?m)^threeways .* etcdha (.*)$`).FindAllStringSubmatch(string(content), -1) {
 		typed, err := splitArgs(newApp(""), strings.Fields(line[1]))
 		if err != nil {

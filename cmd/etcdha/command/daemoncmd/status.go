@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership/host"
@@ -24,22 +26,51 @@ import (
 
 // statusOptions are the flags of status.
 type statusOptions struct {
-	format  option.Format
-	service serviceOptions
+	format option.Format
+	store  option.Store
+	maxAge time.Duration
 }
 
 // StatusCommand returns etcdha status.
 func StatusCommand() *cli.Command {
-	o := &statusOptions{service: serviceOptions{election: defaultElection}}
+	o := &statusOptions{maxAge: config.DefaultMaxAge}
+	o.store.IsWanted = o.asksForStore
 	return &cli.Command{
-		Name:      "status",
-		Usage:     "show whether each cluster is safe, like the daemon's status page",
-		UsageText: "etcdha status",
+		Name:  "status",
+		Usage: "show whether each cluster is safe, or whether a store has a recent backup",
+		UsageText: `etcdha status
+etcdha status --store s3://backups/etcd --max-age 2h`,
 		Description: `The command queries the members and the stores directly, so no daemon has to run. The exit
-code is 0 if all clusters are safe, and 13 if a cluster has a warning or is in danger.`,
-		Flags:  []cli.Flag{configFlag(&o.service.config), o.format.Flag()},
+code is 0 if all clusters are safe, and 13 if a cluster has a warning or is in danger.
+
+With --store, it needs no configuration, and judges only the newest backup. The exit code is
+13 if that backup is missing, too old, damaged, suspicious or unreadable.`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{
+				Name:        "max-age",
+				Action:      o.setMaxAge,
+				Usage:       "with --store: the newest backup may be at most this `DURATION` old, such as 2h or 8d",
+				DefaultText: status.Age(o.maxAge),
+			},
+			o.format.Flag(),
+		}, o.store.Flags()...),
 		Action: cmdline.Action(printStatus, o),
 	}
+}
+
+func (o *statusOptions) setMaxAge(_ *cli.Context, value string) (err error) {
+	o.maxAge, err = duration.Parse(value)
+	if err != nil || o.maxAge == 0 {
+		return fail.Usagef("--max-age %q: expected a duration such as 90m, 2h or 8d", value)
+	}
+	return nil
+}
+
+// asksForStore reports whether the user asks about a store, and not about the configured clusters. ETCDHA_STORE alone does not
+// replace a configuration, because the variable may be set for other commands.
+func (o *statusOptions) asksForStore(c *cmdline.Call) bool {
+	hasConfig := c.IsSet("config") || option.HasDefaultConfig()
+	return c.IsSet("store") && (c.IsTyped("store", "max-age") || !hasConfig)
 }
 
 // verdictJSON is the JSON output of status for one cluster.
@@ -83,13 +114,36 @@ type reasonJSON struct {
 }
 
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
+	if o.asksForStore(c) {
+		return printNewest(ctx, c, o)
+	}
+	if err := refuseStoreFlags(c); err != nil {
+		return err
+	}
+
+	service := serviceOptions{config: o.store.Settings.File, election: defaultElection}
 	stop := c.Waiting(func() string { return "query the members and the stores" })
-	fleet, err := o.service.inspect(ctx, c, option.ReadConfig)
+	fleet, err := service.inspect(ctx, c, option.ReadConfig)
 	stop()
 	if err != nil {
 		return err
 	}
 	return report(c.Stdout, fleet, &o.format)
+}
+
+// refuseStoreFlags refuses the flags that have no effect without --store.
+func refuseStoreFlags(c *cmdline.Call) error {
+	names := []string{"max-age"}
+	for _, flag := range option.WithoutSettings(new(option.Store).Flags()) {
+		names = append(names, flag.Names()[0])
+	}
+
+	for _, name := range names {
+		if c.IsTyped(name) {
+			return fail.WithHint(fail.Usagef("--%s requires --store", name), "without --store, status judges all configured clusters")
+		}
+	}
+	return nil
 }
 
 // report prints the verdicts. It returns a [fail.ErrFindings] unless all clusters are safe.
@@ -188,22 +242,12 @@ func guardNote(c status.Cluster) string {
 }
 
 func (v verdictJSON) print(w io.Writer) {
-	colours := map[string]string{status.Safe.String(): console.Green, status.Warning.String(): console.Yellow, status.Danger.String(): console.Red}
-	mark := func(level string) string { return console.Paint(w, colours[level], fmt.Sprintf("%-7s", level)) }
-
 	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, v.active)
 	if len(v.Reasons) == 0 {
-		console.Printf(w, "  %s  %s\n", mark(v.Level), v.Headline)
+		console.Printf(w, "  %s  %s\n", mark(w, status.Safe, v.Level), v.Headline)
 	}
-
-	for _, r := range v.verdict.Causes {
-		console.Printf(w, "  %s  %s\n", mark(r.Level.String()), strings.ReplaceAll(r.Text, "\n", "; "))
-		for _, detail := range r.Details {
-			console.Printf(w, "           - %s\n", strings.ReplaceAll(detail, "\n", "; "))
-		}
-		for line := range strings.Lines(r.Hint) {
-			console.Printf(w, "           %s\n", strings.TrimSpace(line))
-		}
+	for _, cause := range v.verdict.Causes {
+		printCause(w, cause)
 	}
 
 	if len(v.daemons) > 0 {
@@ -215,4 +259,20 @@ func (v verdictJSON) print(w io.Writer) {
 		}
 	}
 	printLineages(w, v.Earlier)
+}
+
+func printCause(w io.Writer, c status.Cause) {
+	console.Printf(w, "  %s  %s\n", mark(w, c.Level, c.Level.String()), strings.ReplaceAll(c.Text, "\n", "; "))
+	for _, detail := range c.Details {
+		console.Printf(w, "           - %s\n", strings.ReplaceAll(detail, "\n", "; "))
+	}
+	for line := range strings.Lines(c.Hint) {
+		console.Printf(w, "           %s\n", strings.TrimSpace(line))
+	}
+}
+
+// mark returns a word in the colour of a level, padded to the width of the first column.
+func mark(w io.Writer, level status.Level, word string) string {
+	colours := map[status.Level]string{status.Safe: console.Green, status.Warning: console.Yellow, status.Danger: console.Red}
+	return console.Paint(w, colours[level], fmt.Sprintf("%-7s", word))
 }

@@ -82,6 +82,10 @@ func (o options) takes() cmdline.Takes {
 	if o.etcd != nil && o.etcd.isOfAPIServer {
 		return cmdline.Takes{}
 	}
+	if o.hasOptionalStore() {
+		return cmdline.Takes{}
+	}
+
 	hasStore := o.store != nil && !o.store.IsArgument && !o.store.WritesIfTyped
 	return cmdline.Takes{Config: o != options{}, Store: hasStore, Connection: o.etcd != nil, Login: o.login != nil}
 }

@@ -121,6 +121,11 @@ func (o options) addTo(command *cli.Command) {
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
 		call := cmdline.NewCall(c)
+		if o.hasOptionalStore() && !o.store.IsWanted(call) {
+			o.store.Settings.File = named
+			return action(c)
+		}
+
 		s, err := o.resolve(c.Context, call, named)
 		if err != nil {
 			return err
@@ -136,6 +141,8 @@ func (o options) addTo(command *cli.Command) {
 		return action(c)
 	}
 }
+
+func (o options) hasOptionalStore() bool { return o.store != nil && o.store.IsWanted != nil }
 
 // resolve fills in the options from the configuration file or, in a remote step, from the settings that etcdha recover has sent.
 func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Settings, error) {

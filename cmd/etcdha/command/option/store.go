@@ -51,6 +51,10 @@ type Store struct {
 	// SkipsIfPlain makes a save skip the stores that take no unencrypted backup, instead of failing before it begins.
 	SkipsIfPlain bool
 
+	// IsWanted is set by a command that has another job without a store, and then reads the configuration itself. If it returns
+	// false, only Settings.File is filled in. Hints never add flags to such a command, because --store would change its job.
+	IsWanted func(*cmdline.Call) bool
+
 	WritesIfTyped bool // set by a command that writes only to stores on its command line
 
 	// NamesHosts is set by a command that can work on other hosts. It reports whether the user has named such hosts.
