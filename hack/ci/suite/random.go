@@ -16,6 +16,7 @@ func (s *sources) chaos() []Step {
 		s.random("capture", hour, "./e2e/capture -run ^Test(CaptureOfRandomChanges|ReportedRecoveryPointIsRestorable)_long$ "+
 			"-stories=10 -capture-rounds=30 -capture-seed=SEED"),
 		s.random("status", hour, "./e2e/capture -run ^TestVerdictAgrees -verdict-mishaps=5 -first-verdict=SEED"),
+		s.random("safe", hour, "./e2e/capture -run ^TestSafeIsEarned -breaks=5 -first-break=SEED"),
 		s.random("crontab", hour, "./e2e/crontab -run ^TestThreeYears -crontab-seed=SEED"),
 		s.random("membership", hour, "./e2e/members -run ^TestMembership_long$ -every-version"),
 		s.random("chaos", raceHour, "./e2e/members -run ^TestChaos_long$ -chaos-runs=100 -chaos-seed=SEED"),
