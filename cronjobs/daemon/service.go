@@ -107,7 +107,7 @@ func New(o Options) (*Service, error) {
 	s.wake = make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
-	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue})
+	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue, Hint: s.hint})
 
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
@@ -138,6 +138,12 @@ func (s *Service) File() *config.File { return s.first }
 
 // fleet returns the state of all clusters. It must not be called before New has created the daemon.
 func (s *Service) fleet() status.Fleet { return s.daemon.Fleet() }
+
+// hint implements [notify.Options.Hint].
+func (s *Service) hint(e notify.Event) string {
+	fleet := s.fleet()
+	return fleet.Hint(e.Cluster, e.Hint)
+}
 
 // use applies a configuration to everything except the daemon itself.
 func (s *Service) use(f *config.File) {

@@ -89,6 +89,9 @@ type Options struct {
 	// is nil, no event is repeated.
 	StillTrue func(Event) bool
 
+	// Hint returns the hint that is sent for an event. If Hint is nil, the event's own hint is sent.
+	Hint func(Event) string
+
 	// Sleep waits between attempts. The default uses a real timer.
 	Sleep func(context.Context, time.Duration) error
 }

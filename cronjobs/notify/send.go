@@ -59,6 +59,9 @@ func (h *hook) try(ctx context.Context, e Event) error {
 	c := h.config
 	h.mu.Unlock()
 
+	if h.o.Hint != nil {
+		e.Hint = h.o.Hint(e)
+	}
 	body, err := e.body(c.Template)
 	if err != nil {
 		return fmt.Errorf("encode the event: %w", err)

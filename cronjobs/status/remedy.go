@@ -4,8 +4,18 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
+
+// Hint prepares a hint about the named cluster for display. If the configuration has several clusters, the commands in the
+// result select that cluster.
+func (f *Fleet) Hint(cluster, hint string) string {
+	if len(f.Clusters) < 2 {
+		return hint
+	}
+	return advice.ForCluster(hint, f.Config.File, cluster)
+}
 
 // Hints that several reasons share.
 const (

@@ -3,11 +3,16 @@ package command
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
@@ -25,8 +30,32 @@ func namesCommand(t *testing.T, problem, hint string) {
 	for _, command := range found {
 		if command[1] == "etcdha" {
 			parses(t, problem, command[0])
+			parses(t, problem, advice.ForCluster(command[0], "etcdha.yaml", "production"))
 		}
 	}
+}
+
+// A hint may name any command, so each one must accept the flags that select a cluster.
+func TestCommandsAcceptTheSelectionOfACluster(t *testing.T) {
+	var check func(parent string, commands []*cli.Command)
+	check = func(parent string, commands []*cli.Command) {
+		for _, c := range commands {
+			line := parent + " " + c.Name
+			if c.Hidden {
+				continue
+			}
+			check(line, c.Subcommands)
+
+			selected := advice.ForCluster(line, "etcdha.yaml", "production")
+			for _, flag := range []string{"config", "cluster"} {
+				takesValue := func(f cli.Flag) bool { return f.Names()[0] == flag && cmdline.TakesValue(f) }
+				if strings.Contains(selected, " --"+flag+" ") && !slices.ContainsFunc(c.Flags, takesValue) {
+					t.Errorf("%s: the command has no --%s with a value", selected, flag)
+				}
+			}
+		}
+	}
+	check("etcdha", newApp("").Commands)
 }
 
 func TestEachDangerNamesACommand(t *testing.T) {

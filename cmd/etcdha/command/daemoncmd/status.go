@@ -199,7 +199,10 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON) {
 		v := status.Judge(cluster, fleet.Now)
 		reasons := []reasonJSON{}
 		for _, r := range v.Reasons {
-			reasons = append(reasons, reasonJSON{r.Level.String(), r.Text, r.Hint})
+			reasons = append(reasons, reasonJSON{r.Level.String(), r.Text, fleet.Hint(cluster.Name, r.Hint)})
+		}
+		for i := range v.Causes {
+			v.Causes[i].Hint = fleet.Hint(cluster.Name, v.Causes[i].Hint)
 		}
 
 		verdicts = append(verdicts, verdictJSON{
