@@ -108,7 +108,9 @@ func TestSecurityHeaders(t *testing.T) {
 	for _, path := range []string{"/", "/metrics", "/healthz", "/none"} { // some of them are refused
 		h := s.ask(path, nil).header
 		csp := h.Get("Content-Security-Policy")
-		for _, part := range []string{"default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'", "img-src 'self';", "frame-ancestors 'none'"} {
+		for _, part := range []string{
+			"default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'", "img-src 'self' data:;", "frame-ancestors 'none'",
+		} {
 			if !strings.Contains(csp, part) {
 				t.Errorf("%s: no %s in %q", path, part, csp)
 			}

@@ -106,8 +106,8 @@ func recoverPanics(log *slog.Logger, next http.Handler) http.Handler {
 }
 
 // policy is the Content-Security-Policy. It allows a page to load only files from this server. Forms are allowed, because
-// the status page uses a form for its filter.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+// the status page uses a form for its filter. Inline images are allowed, because that page changes its icon when the server is gone.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 // hardened allows only GET and HEAD, and sets headers that forbid caching and embedding in other sites.
