@@ -57,10 +57,13 @@ func (a axis) ticks() []tick {
 	return ticks
 }
 
-// stepper returns a function that gives the next tick after a time. It picks the smallest step, in hours, days or
+// stepper returns a function that gives the next tick after a time. It picks the smallest step, in minutes, hours, days or
 // months, that keeps the number of ticks within the given limit.
 func (a axis) stepper(most int) func(time.Time) time.Time {
-	for _, step := range []time.Duration{time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, day, 2 * day, 7 * day, 14 * day} {
+	for _, step := range []time.Duration{
+		time.Minute, 5 * time.Minute, 15 * time.Minute, 30 * time.Minute,
+		time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, day, 2 * day, 7 * day, 14 * day,
+	} {
 		if a.to.Sub(a.from) < time.Duration(most)*step {
 			return func(t time.Time) time.Time { return t.UTC().Truncate(step).Add(step) }
 		}
@@ -86,7 +89,8 @@ type span struct {
 // spans returns the periods that the user can choose from, and the axis for the chosen period. The rows must be sorted
 // newest first.
 //
-// If the request names no period, spans chooses the shortest period with enough backups to show their usual interval.
+// If the request names no period, spans chooses the shortest period with enough backups to show their usual interval. It never
+// chooses a period that begins before the oldest backup, so the backups of a new cluster fill the axis.
 func spans(rows []backupRow, now time.Time, requested string) ([]span, axis) {
 	const minBackups = 20
 	all := []span{
@@ -96,21 +100,22 @@ func spans(rows []backupRow, now time.Time, requested string) ([]span, axis) {
 		{Key: "all", Text: "all"},
 	}
 
+	oldest := now.Add(-time.Minute) // an axis of a minute has at least one tick
+	if len(rows) > 0 && rows[len(rows)-1].Started.t.Before(oldest) {
+		oldest = rows[len(rows)-1].Started.t
+	}
+
 	chosen := slices.IndexFunc(all, func(s span) bool { return s.Key == requested })
 	if chosen < 0 {
 		chosen = slices.IndexFunc(all, func(s span) bool {
-			return s.length == 0 || len(rows) > minBackups && now.Sub(rows[minBackups].Started.t) <= s.length
+			hasEnough := len(rows) > minBackups && now.Sub(rows[minBackups].Started.t) <= s.length
+			return s.length == 0 || hasEnough && now.Sub(oldest) >= s.length
 		})
 	}
 	all[chosen].Chosen = true
 
 	if length := all[chosen].length; length > 0 {
 		return all, axis{now.Add(-length), now}
-	}
-
-	oldest := now.Add(-2 * day)
-	if len(rows) > 0 && rows[len(rows)-1].Started.t.Before(oldest) {
-		oldest = rows[len(rows)-1].Started.t
 	}
 	return all, axis{oldest, now}
 }

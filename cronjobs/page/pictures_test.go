@@ -78,7 +78,7 @@ func TestDefaultSpan(t *testing.T) {
 	daily := statustest.Healthy("production")
 	daily.Stores = daily.Stores[:1]
 	daily.Stores[0].Backups = slices.DeleteFunc(daily.Stores[0].Backups, func(b status.Backup) bool { return b.Started.Hour() != 2 })
-	for want, c := range map[string]status.Cluster{"2 days": hourly, "all": daily, "3 months": monthsOf(daily, 40)} {
+	for want, c := range map[string]status.Cluster{"2 days": hourly, "all": daily, "3 months": monthsOf(daily, 100)} {
 		d := get(t, statustest.Fleet(c), "/")
 		chosen := first(d.Node, func(e *html.Node) bool { return attr(e, "aria-current") == "true" })
 		if text(chosen) != want {
@@ -88,6 +88,29 @@ func TestDefaultSpan(t *testing.T) {
 	d := get(t, statustest.Fleet(hourly), "/?range=2w")
 	if chosen := first(d.Node, func(e *html.Node) bool { return attr(e, "aria-current") == "true" }); text(chosen) != "2 weeks" {
 		t.Errorf("asked for two weeks, chosen is %q", text(chosen))
+	}
+}
+
+// However short the history is, it fills the timeline, and the axis has a time on it.
+func TestShortHistoryFillsTheTimeline(t *testing.T) {
+	for _, n := range []int{2, 5, 21, 30} {
+		for _, every := range []time.Duration{time.Minute, 10 * time.Minute, time.Hour} {
+			c := statustest.Healthy("production")
+			c.Stores = c.Stores[:1]
+			c.Stores[0].Backups = c.Stores[0].Backups[:n]
+			for i := range n {
+				c.Stores[0].Backups[i].Started = statustest.Now.Add(time.Duration(i-n) * every)
+			}
+
+			d := get(t, statustest.Fleet(c), "/")
+			marks := slices.Collect(all(d.picture("s3: "), element("use")))
+			if width := at(t, marks[n-1], "x") - at(t, marks[0], "x"); width < 50 {
+				t.Errorf("%d backups, every %s: they cover %.0f %% of the axis, want at least 50 %%", n, every, width)
+			}
+			if ticks := slices.Collect(all(first(d.Node, class("ticks")), element("text"))); len(ticks) == 0 || len(ticks) > 9 {
+				t.Errorf("%d backups, every %s: got %d ticks, want 1 to 9", n, every, len(ticks))
+			}
+		}
 	}
 }
 
