@@ -28,7 +28,12 @@ type cluster struct {
 	JobRows      []jobRow
 	Certificates []certificate
 	Troubles     []trouble
+
+	fleet *status.Fleet
 }
+
+// Commands returns a text whose etcdha commands select this cluster.
+func (c *cluster) Commands(text string) string { return c.fleet.Hint(c.Name, text) }
 
 type zone struct {
 	Name    string // empty if no member has a known zone
@@ -84,10 +89,10 @@ type trouble struct {
 }
 
 func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
-	v := newContent(f)
+	v := newContent(f, *c)
 	now := f.Now
 	p := &cluster{
-		Cluster: c, Summary: summarize(c, now), Observed: moment{c.Observed, now},
+		Cluster: c, Summary: summarize(c, now), Observed: moment{c.Observed, now}, fleet: f,
 		Zones: zones(c), Rehearsal: lastRehearsal(c, now), Audit: lastAudit(c, now),
 	}
 

@@ -159,11 +159,11 @@ func onlyOurs(t *testing.T, d *document) {
 
 // Screen readers and keyboards can use the page: it has a language, headings, labels and unique ids.
 func TestPagesAreAccessible(t *testing.T) {
-	pages := map[string]*document{
-		"cluster":  get(t, statustest.Fleet(statustest.In("quorum lost", "production")), "/"),
-		"fresh":    get(t, statustest.Fleet(statustest.In("fresh start", "production")), "/"),
-		"overview": get(t, statustest.Fleet(statustest.Many(20)...), "/"),
+	pages := map[string]*document{"overview": get(t, statustest.Fleet(statustest.Many(20)...), "/")}
+	for _, s := range statustest.Situations {
+		pages[s.Name] = get(t, statustest.Fleet(s.Cluster("production")), "/")
 	}
+
 	for name, d := range pages {
 		onlyOurs(t, d)
 		if attr(first(d.Node, element("html")), "lang") != "en" || text(first(d.Node, element("title"))) == "" {
@@ -187,6 +187,9 @@ func TestPagesAreAccessible(t *testing.T) {
 			}
 			if ref := attr(e, "href"); e.Data == "use" && ids[strings.TrimPrefix(ref, "#")] == 0 {
 				t.Errorf("%s: no symbol %s", name, ref)
+			}
+			if e.Data == "details" && attr(e, "id") == "" {
+				t.Errorf("%s: the details %q have no id, so a refresh would close them", name, text(e))
 			}
 			isPicture := e.Data == "svg" && e.Parent.Data != "svg" && attr(e, "aria-hidden") == ""
 			needsName := isPicture || e.Data == "section" || e.Data == "nav"

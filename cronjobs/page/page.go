@@ -11,6 +11,7 @@ import (
 	"compress/gzip"
 	"crypto/sha256"
 	"embed"
+	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"html/template"
@@ -27,13 +28,16 @@ import (
 //go:embed assets templates
 var files embed.FS
 
+//go:embed assets/unknown.svg
+var unknownIcon []byte
+
 var templates = template.Must(template.New("").Funcs(template.FuncMap{"size": size, "date": status.Date}).ParseFS(files, "templates/*.html"))
 
 // content is the data that the templates render.
 type content struct {
 	Title    string
 	Level    status.Level
-	Now      moment
+	AsOf     moment // see [asOf]
 	Fleet    *status.Fleet
 	Query    string
 	Several  bool      // more than one cluster is configured, so an overview page exists
@@ -76,8 +80,22 @@ func Handler(fleet func() status.Fleet) http.Handler {
 // Faults returns the errors of the newest configuration.
 func (v *content) Faults() []string { return strings.Split(v.Fleet.Config.Err, "\n") }
 
-func newContent(f *status.Fleet) *content {
-	return &content{Fleet: f, Now: moment{f.Now, f.Now}, Several: len(f.Clusters) > 1}
+// Icon returns the name of the tab's icon.
+func (v *content) Icon() string {
+	if v.Cluster == nil && v.Overview == nil {
+		return "unknown"
+	}
+	return v.Level.String()
+}
+
+// UnknownIcon returns a URL that contains the icon for an unknown state. The script needs that icon when the daemon cannot serve it.
+func (*content) UnknownIcon() string {
+	return "data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString(unknownIcon)
+}
+
+// newContent returns the common parts of a page that shows the given clusters.
+func newContent(f *status.Fleet, shown ...status.Cluster) *content {
+	return &content{Fleet: f, AsOf: asOf(f.Now, shown...), Several: len(f.Clusters) > 1}
 }
 
 func missingPage(f *status.Fleet) *content {
@@ -157,7 +175,7 @@ type levelCount struct {
 }
 
 func overviewPage(f *status.Fleet, query string) *content {
-	v := newContent(f)
+	v := newContent(f, f.Clusters...)
 	o := &overview{Total: len(f.Clusters)}
 
 	counts := map[status.Level]int{}

@@ -257,6 +257,52 @@ func TestStoreWithNewestBackupIsDown(t *testing.T) {
 	}
 }
 
+// With several clusters, no command on a cluster's page is left without that cluster.
+func TestCommandsSelectTheCluster(t *testing.T) {
+	const hint = "run etcdha snapshot save"
+	for _, s := range statustest.Situations {
+		c := s.Cluster("b")
+		c.Troubles = append(c.Troubles, status.Trouble{Time: statustest.Now, Hint: hint})
+		for i := range c.Captures {
+			c.Captures[i].Hint = hint
+		}
+		for _, j := range c.Jobs {
+			if j.Last != nil {
+				j.Last.Hint = hint
+			}
+		}
+
+		expect.Omits(t, text(get(t, statustest.Fleet(c), "/").Node), "--cluster b")
+
+		f := statustest.Fleet(statustest.Healthy("a"), c)
+		for e := range all(get(t, f, "/cluster/b").Node, func(e *html.Node) bool { return class("hint")(e) || e.Data == "code" }) {
+			got := text(e)
+			if f.Hint("b", got) != got && !strings.Contains(got, "ETCDHA_CLUSTER=b") {
+				t.Errorf("%s: %q does not select the cluster", s.Name, got)
+			}
+		}
+	}
+}
+
+// The time at the top is that of the oldest reading which the page presents as current.
+func TestAgeOfTheFacts(t *testing.T) {
+	old := statustest.Now.Add(-55 * time.Second)
+	for name, story := range map[string]struct {
+		do   func(*status.Cluster)
+		want string
+	}{
+		"members":          {func(c *status.Cluster) { c.Observed = old }, "14:22:50 UTC , 55 seconds ago"},
+		"one store":        {func(c *status.Cluster) { c.Stores[1].Read = old }, "14:22:50 UTC , 55 seconds ago"},
+		"unreadable store": {func(c *status.Cluster) { c.Stores[1].Read, c.Stores[1].Err = old, "denied" }, "14:23:25 UTC , 20 seconds ago"},
+		"nothing read yet": {func(c *status.Cluster) { c.Observation = status.Observation{} }, "14:23:45 UTC , 0 seconds ago"},
+	} {
+		c := statustest.Healthy("production")
+		story.do(&c)
+		got := first(get(t, statustest.Fleet(c), "/").Node, func(e *html.Node) bool { return attr(e, "id") == "asof" })
+		expect.Equal(t, name, text(got), "As of "+story.want)
+	}
+}
+
 func TestNotFound(t *testing.T) {
 	f := statustest.Fleet(statustest.Many(3)...)
 	for _, target := range []string{"/cluster/none", "/nothing", "/cluster/"} {
