@@ -1,12 +1,13 @@
 package page_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // comesBack is the event of a tab that becomes visible again.
@@ -31,7 +33,7 @@ func TestPageUpdatesItself(t *testing.T) {
 	b.do(screens[2].use(), chromedp.Navigate(url+"/?range=2w"))
 	b.do(chromedp.Evaluate[chromedp.Void](`window.here = true;
 		document.querySelector("#table").open = true;
-		document.querySelector("#table-summary").focus();
+		document.querySelector("#table summary").focus();
 		document.querySelector(".scroll").scrollTo(40, 120);
 		window.scrollTo(0, document.querySelector("#table").offsetTop);`))
 	before := eval[float64](b, "window.scrollY")
@@ -41,8 +43,8 @@ func TestPageUpdatesItself(t *testing.T) {
 	if !eval[bool](b, `window.here === true`) {
 		t.Error("the page was loaded again")
 	}
-	if got := eval[[]any](b, `[document.activeElement.id, document.querySelector("#table").open, document.querySelector(".scroll").scrollLeft,
-		document.querySelector(".scroll").scrollTop, document.querySelector("[aria-current]").innerText]`); !slices.Equal(got, []any{"table-summary", true, 40.0, 120.0, "2 weeks"}) {
+	if got := eval[[]any](b, `[document.activeElement.parentElement.id, document.querySelector("#table").open, document.querySelector(".scroll").scrollLeft,
+		document.querySelector(".scroll").scrollTop, document.querySelector("[aria-current]").innerText]`); !slices.Equal(got, []any{"table", true, 40.0, 120.0, "2 weeks"}) {
 		t.Errorf("focus, open section, scroll position and choice are %v", got)
 	}
 	if after := eval[float64](b, "window.scrollY"); after < before {
@@ -53,29 +55,40 @@ func TestPageUpdatesItself(t *testing.T) {
 	}
 }
 
-// The page says when the daemon does not answer.
-func TestDaemonDoesNotAnswer(t *testing.T) {
+// Every kind of details stays open at a refresh, and keeps the focus.
+func TestDetailsStayOpen(t *testing.T) {
 	t.Parallel()
-	w := watch(statustest.Healthy("production"))
-	url, stop := serve(t, w, config.Server{})
+	c := statustest.In("capture refused", "production")
+	c.Stores[1].Err = "list: access denied"
+	c.Members[1] = status.Member{ID: c.Members[1].ID, Name: "m2", Err: "connection refused"}
+	url, _ := serve(t, watch(c), config.Server{})
 	b := open(t)
 	b.do(chromedp.Navigate(url))
-	stop()
-	lost := `document.querySelector("[role=alert]").innerText`
-	b.until(lost + ` !== ""`)
-	if got := eval[string](b, lost); got != "The daemon does not answer (no connection), or has a new certificate: load the page anew. This is what was known on 2026-07-31 at 14:23:45 UTC." {
-		t.Errorf("the message is %q", got)
-	}
-	fits(b, "a lost daemon")
-	b.screenshot("lost")
 
-	serve(t, w, config.Server{Listen: strings.TrimPrefix(url, "https://")})
-	b.until(lost + ` === ""`)
-	failedRequest := regexp.MustCompile(`ERR_CONNECTION_REFUSED|ERR_CONNECTION_RESET|ERR_EMPTY_RESPONSE`)
-	for _, c := range b.heard() { // the failed requests are expected
-		if !failedRequest.MatchString(c) {
-			t.Errorf("the browser complains: %s", c)
-		}
+	summaries := eval[[]string](b, `[...document.querySelectorAll("summary")].map((s) => s.innerText)`)
+	expect.Contains(t, strings.Join(summaries, "\n"), "error", "cannot be read", "as a table", "why", "checks")
+	for i, name := range summaries {
+		summary := fmt.Sprintf(`document.querySelectorAll("summary")[%d]`, i)
+		b.do(chromedp.Evaluate[chromedp.Void](summary+`.focus()`), chromedp.KeyEvent(kb.Enter))
+		b.refresh()
+		expect.Equal(t, "open details after "+name, eval[int](b, `document.querySelectorAll("details[open]").length`), i+1)
+		expect.Equal(t, name+" has the focus", eval[bool](b, `document.activeElement === `+summary), true)
+	}
+}
+
+// A passive daemon observes once a minute, and its page says how old the facts are.
+func TestPassiveDaemonShowsTheAgeOfItsFacts(t *testing.T) {
+	t.Parallel()
+	c := statustest.Healthy("production")
+	c.Here, c.Active, c.Observed = false, "node-b", statustest.Now.Add(-55*time.Second)
+	for _, w := range []*watched{watch(c), watch(statustest.Healthy("other"), c)} {
+		url, _ := serve(t, w, config.Server{})
+		b := open(t)
+		b.do(chromedp.Navigate(url))
+		expect.Equal(t, "the time", eval[string](b, `document.querySelector("#asof").innerText`), "As of 14:22:50 UTC, 55 seconds ago")
+
+		b.do(chromedp.Navigate(url + "/cluster/production"))
+		expect.Contains(t, eval[string](b, `document.body.innerText`), "Run by node-b. Their results can take five minutes")
 	}
 }
 
@@ -104,7 +117,7 @@ func TestTokenInAddress(t *testing.T) {
 	b.heard() // the refused requests are expected
 }
 
-// The page does not update itself while text is selected, except after some time.
+// The page does not update itself while text is selected, except after some time or for a new verdict.
 func TestSelectionDelaysUpdates(t *testing.T) {
 	t.Parallel()
 	w := watch(statustest.In("near quota", "production"))
@@ -112,13 +125,18 @@ func TestSelectionDelaysUpdates(t *testing.T) {
 	b := open(t)
 	b.do(chromedp.Navigate(url))
 	b.do(chromedp.Evaluate[chromedp.Void](`getSelection().selectAllChildren(document.querySelector(".hint"))`))
-	w.becomes(statustest.Healthy("production"))
-	b.do(chromedp.Evaluate[chromedp.Void](comesBack))
+	w.becomes(statustest.In("member down", "production"))
+	b.do(chromedp.Evaluate[chromedp.Void](`refresh()`, chromedp.EvalAwaitPromise))
 	if got := eval[string](b, `getSelection().toString()`); !strings.HasPrefix(got, "etcdha compact") {
 		t.Errorf("selected is %q", got)
 	}
 	b.do(chromedp.Evaluate[chromedp.Void](`getSelection().removeAllRanges(); ` + comesBack))
-	b.until(headline + `.startsWith("Safe")`)
+	b.until(headline + `.includes("m2")`)
+
+	w.becomes(statustest.In("quorum lost", "production"))
+	b.do(chromedp.Evaluate[chromedp.Void](`getSelection().selectAllChildren(document.querySelector(".hint"))`))
+	b.do(chromedp.Evaluate[chromedp.Void](`refresh()`, chromedp.EvalAwaitPromise))
+	expect.Contains(t, eval[string](b, headline), "quorum is lost")
 }
 
 func TestSearch(t *testing.T) {
@@ -175,8 +193,7 @@ func TestKeyboardNavigation(t *testing.T) {
 		t.Errorf("twelve before it reads %q", got)
 	}
 
-	b.do(chromedp.Evaluate[chromedp.Void](`window.old = document.querySelector("#main"); ` + comesBack))
-	b.until(`document.querySelector("#main") !== window.old`)
+	b.refresh()
 	if got := eval[[]string](b, `[document.querySelector("#readout").innerText, document.activeElement.id]`); !slices.Equal(got, []string{damaged, "lane-0"}) {
 		t.Errorf("after a refresh it reads %q", got)
 	}
@@ -222,8 +239,7 @@ func TestMarkupIsShownAsText(t *testing.T) {
 	b.do(chromedp.Navigate(url))
 	b.do(chromedp.Click(chromedp.CSS("tbody a")))
 	b.until(`document.querySelector("h1")?.innerText === ` + "`" + hostile + "`")
-	b.do(chromedp.Evaluate[chromedp.Void](`window.old = document.querySelector("#main"); ` + comesBack))
-	b.until(`document.querySelector("#main") !== window.old`)
+	b.refresh()
 	if title := eval[string](b, `document.title`); strings.HasPrefix(title, "owned") || !strings.HasPrefix(title, hostile) {
 		t.Errorf("the title is %q", title)
 	}

@@ -4,12 +4,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // contrast finds text whose contrast is below 4.5, or below 3 for large text, as WCAG 2 requires.
@@ -109,6 +111,27 @@ func TestLongWordsFit(t *testing.T) {
 	w.becomes(c, statustest.Healthy("b"))
 	b.do(chromedp.Navigate(url))
 	fits(b, "an overview with long words")
+}
+
+// The backups of a cluster's first half hour do not cover each other.
+func TestFirstBackupsCanBeToldApart(t *testing.T) {
+	c := statustest.In("never proven", "production")
+	c.Stores = c.Stores[:1]
+	s := &c.Stores[0]
+	s.Backups, s.History = s.Backups[:30], nil
+	for i := range s.Backups {
+		s.Backups[i].Started = statustest.Now.Add(time.Duration(i-30) * time.Minute)
+		s.Backups[i].Finished = s.Backups[i].Started.Add(time.Second)
+	}
+
+	url, _ := serve(t, watch(c), config.Server{})
+	b := open(t)
+	b.do(screens[0].use(), chromedp.Navigate(url))
+	const apart = `[...document.querySelectorAll(".lane use")].map((m) => m.getBoundingClientRect())
+		.filter((r, i, all) => i === 0 || all[i - 1].right < r.left).length`
+	expect.Equal(t, "separate marks", eval[int](b, apart), 30)
+	fits(b, "the first backups")
+	b.screenshot("first-backups")
 }
 
 // fits reports elements that are wider than the screen or misaligned, and text with low contrast.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/server"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -35,34 +37,36 @@ var screenshots = filepath.Join("..", "..", "bin", "screenshots")
 var browser context.Context
 
 func TestMain(m *testing.M) {
-	os.Exit(run(m)) //nolint:forbidigo // a test binary's own exit
-}
-
-func run(m *testing.M) int {
-	chromium := need.OneOf(need.Suite(), "test-page", "chromium", "chromium-browser", "google-chrome")
 	if err := os.MkdirAll(screenshots, 0o755); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+		need.Suite().Fatal(err)
 	}
 
+	ctx, stop, err := startBrowser(chromedp.IgnoreCertErrors)
+	if err != nil {
+		need.Suite().Fatal(err)
+	}
+	defer stop()
+
+	browser = ctx
+	e2etest.Main(m)
+}
+
+func startBrowser(more ...chromedp.ExecAllocatorOption) (ctx context.Context, stop func(), err error) {
+	chromium := need.OneOf(need.Suite(), "test-page", "chromium", "chromium-browser", "google-chrome")
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(chromium), chromedp.IgnoreCertErrors, chromedp.Flag("hide-scrollbars", false),
+		chromedp.ExecPath(chromium), chromedp.Flag("hide-scrollbars", false),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // no requests to other hosts
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium does not run as root with a sandbox
 	}
 
-	allocator, cancel := chromedp.NewExecAllocator(context.Background(), options...)
-	defer cancel()
-	var stop context.CancelFunc
-	browser, stop = chromedp.NewContext(allocator)
-	defer stop()
-	if err := chromedp.Do(browser); err != nil {
-		fmt.Fprintln(os.Stderr, "start chromium:", err)
-		return 1
+	allocator, cancel := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
+	ctx, _ = chromedp.NewContext(allocator)
+	if err := chromedp.Do(ctx); err != nil {
+		cancel()
+		return nil, nil, fmt.Errorf("start chromium: %w", err)
 	}
-
-	return m.Run()
+	return ctx, cancel, nil
 }
 
 // watched is a fleet that can change while a page is open.
@@ -127,6 +131,11 @@ type tab struct {
 // open opens a tab. The test fails if the tab has reported errors at the end.
 func open(t *testing.T) *tab {
 	t.Helper()
+	return openIn(t, browser)
+}
+
+func openIn(t *testing.T, browser context.Context) *tab {
+	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser)
 	ctx, stop := context.WithTimeout(ctx, 10*time.Minute)
 	b := &tab{Context: ctx, t: t}
@@ -168,6 +177,23 @@ func (b *tab) heard() []string {
 	c := b.complaints
 	b.complaints = nil
 	return c
+}
+
+// ignoreFailedRequests clears the reported errors, and fails the test for each one that is not about a failed request.
+func (b *tab) ignoreFailedRequests() {
+	b.t.Helper()
+	for _, c := range b.heard() {
+		if !strings.HasPrefix(c, "network error: ") {
+			b.t.Errorf("the browser complains: %s", c)
+		}
+	}
+}
+
+// refresh makes the page ask the daemon now, and waits until it shows the answer.
+func (b *tab) refresh() {
+	b.t.Helper()
+	b.do(chromedp.Evaluate[chromedp.Void](`window.old = document.querySelector("#main"); ` + comesBack))
+	b.until(`document.querySelector("#main") !== window.old`)
 }
 
 func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
