@@ -36,22 +36,29 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 	}
 
 	wait := cmp.Or(o.retryWait, bucket.MaxRetryWait)
-	cfg, err := loadConfig(ctx,
-		config.WithCredentialsProvider(o.credentials()),
-		config.WithRegion(s.Region),
-		config.WithSharedConfigProfile(s.Profile),
-		config.WithHTTPClient(httpClient),
-		config.WithRetryer(func() aws.Retryer { return newRetryer(s.Retries, wait) }))
+	load := func(ctx context.Context) (aws.Config, error) {
+		return loadConfig(ctx,
+			config.WithCredentialsProvider(o.credentials()),
+			config.WithRegion(s.Region),
+			config.WithSharedConfigProfile(s.Profile),
+			config.WithHTTPClient(httpClient),
+			config.WithRetryer(func() aws.Retryer { return newRetryer(s.Retries, wait) }))
+	}
+
+	files := statSharedFiles()
+	cfg, err := load(ctx)
 	if err != nil {
 		return nil, err
 	}
+	keys := &renewingCredentials{load: load, provider: cfg.Credentials, files: files}
 
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		if c, ok := cfg.HTTPClient.(*awshttp.BuildableClient); ok {
 			o.HTTPClient = &http.Client{Transport: c.GetTransport(), CheckRedirect: followToTLS}
 		}
 
-		o.APIOptions = append(o.APIOptions, checkResponses, withoutAcceptEncoding, withoutLateAttempts)
+		o.Credentials = keys
+		o.APIOptions = append(o.APIOptions, checkResponses, withoutAcceptEncoding, withoutLateAttempts, keys.renewExpired)
 		if !aws.IsCredentialsProvider(cfg.Credentials, credentials.StaticCredentialsProvider{}) {
 			o.APIOptions = append(o.APIOptions, markRenewable)
 		}
@@ -86,7 +93,7 @@ func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error)
 
 	cfg, err := config.LoadDefaultConfig(ctx, append(options,
 		config.WithDefaultsMode(aws.DefaultsModeLegacy), // other modes replace our dialer, which detects stalls
-		config.WithLogger(logging.Nop{}),                // errors are returned, so the SDK need not log them
+		config.WithLogger(logging.Nop{}),                // errors are returned; see also renewExpired
 	)...)
 	if err != nil {
 		return cfg, fail.As(fail.ErrPermanent, storageError(ctx, fmt.Errorf("read the AWS configuration: %w", err)))
@@ -118,6 +125,12 @@ func newRetryer(attempts int, wait time.Duration) aws.Retryer {
 func retryable(err error) aws.Ternary {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return aws.FalseTernary // retrying cannot fix an invalid certificate
+	}
+	if fromTokenService(err) {
+		return aws.FalseTernary // the client of the token service has used up its own attempts
+	}
+	if _, ok := errors.AsType[renewedError](err); ok {
+		return aws.TrueTernary
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
 		return aws.TrueTernary

@@ -24,6 +24,7 @@ const (
 	codeNoSuchBucket = "NoSuchBucket"
 	codeForbidden    = "Forbidden"          // for HEAD requests: the access key is invalid, or a permission is missing
 	codeUnknownUser  = "XAdminUserNotFound" // versitygw's code for an unknown access key
+	codeExpired      = "ExpiredToken"
 	codeDenied       = "AccessDenied"
 	codeConflict     = "ConditionalRequestConflict" // another request was creating the same key
 
@@ -118,7 +119,7 @@ var hints = map[string]string{
 	"Unauthorized":                       wrongCredentials,
 	"InvalidTokenId":                     wrongCredentials,
 	"InvalidToken":                       wrongCredentials,
-	"ExpiredToken":                       "these credentials have expired: get new ones",
+	codeExpired:                          "these credentials have expired: get new ones",
 	"RequestTimeTooSkewed":               "this host's clock differs from the server's: synchronize the clocks",
 	"PermanentRedirect":                  wrongRegion,
 	"TemporaryRedirect":                  wrongRegion,

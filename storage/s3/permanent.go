@@ -25,7 +25,7 @@ var (
 	// refusedKeyCodes lists the error codes for unknown or expired credentials. These errors are permanent unless the
 	// credentials are of a kind that the SDK renews.
 	refusedKeyCodes = []string{
-		"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "ExpiredToken", "Unauthorized", codeUnknownUser, codeForbidden,
+		"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", codeExpired, "Unauthorized", codeUnknownUser, codeForbidden,
 	}
 
 	// deniedRoleCodes lists the error codes with which STS permanently denies a role. InvalidIdentityToken is excluded,

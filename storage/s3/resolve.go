@@ -8,7 +8,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
@@ -21,7 +20,7 @@ func resolve(ctx context.Context, u *url.URL) (_ string, secrets map[string]stri
 	}
 
 	cfg, err := loadConfig(ctx, config.WithRegion(s.Region), config.WithSharedConfigProfile(s.Profile))
-	if err != nil || aws.IsCredentialsProvider(cfg.Credentials, new(ec2rolecreds.Provider)) {
+	if err != nil || isInstanceRole(cfg.Credentials) {
 		return u.String(), nil, err
 	}
 
