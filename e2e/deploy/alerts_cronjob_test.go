@@ -58,6 +58,7 @@ type cronJobStory struct {
 	timeZone string // default: UTC
 	length   time.Duration
 	takes    time.Duration // how long a run takes; default: a minute
+	created  time.Duration // when the CronJob is deleted and created again, if ever
 
 	failing   period // the runs that start in this period fail
 	hanging   period // the run at each full hour fails after an hour, and the others are skipped
@@ -102,6 +103,7 @@ func (s cronJobStory) jobs(t *testing.T) (all []simulatedJob) {
 }
 
 // scrape returns the samples that kube-state-metrics exports at a time. Each key is a series without its closing brace.
+// As on OpenShift, the metrics kube_*_created are missing.
 func (s cronJobStory) scrape(t *testing.T, jobs []simulatedJob, now time.Duration) map[string]float64 {
 	samples := make(map[string]float64)
 	if s.unseen.has(now) {
@@ -109,12 +111,17 @@ func (s cronJobStory) scrape(t *testing.T, jobs []simulatedJob, now time.Duratio
 	}
 
 	const own = `{namespace="backups",cronjob="` + backupCronJob + `"`
-	samples["kube_cronjob_created"+own] = 0
 
 	var lastStart time.Duration
+	if now >= s.created {
+		lastStart = s.created
+	}
 	for _, job := range jobs {
 		if job.start > now {
 			break
+		}
+		if job.start < lastStart { // a Job of the deleted CronJob
+			continue
 		}
 		lastStart = job.start
 		samples["kube_cronjob_status_last_schedule_time"+own] = job.start.Seconds()
@@ -166,7 +173,7 @@ func (s cronJobStory) series(t *testing.T) []map[string]string {
 		}
 	}
 
-	for _, metric := range []string{"kube_cronjob_created", "kube_cronjob_status_last_successful_time"} {
+	for _, metric := range []string{"kube_cronjob_info", "kube_cronjob_status_last_successful_time"} {
 		all = append(all, map[string]string{
 			"series": metric + `{namespace="other",cronjob="` + backupCronJob + `"}`,
 			"values": fmt.Sprintf("0+%.0fx%d", scrapeInterval.Seconds(), scrapes),
@@ -217,6 +224,8 @@ var cronJobStories = []cronJobStory{
 	{name: "one hourly run fails", schedule: "@hourly", length: day, failing: period{5 * time.Hour, 6 * time.Hour}},
 	{name: "a restart of kube-state-metrics", schedule: "@hourly", length: day, unseen: period{5 * time.Hour, 308 * time.Minute}},
 	{name: "a short suspension", schedule: daily, length: day, suspended: period{5 * time.Hour, 330 * time.Minute}},
+	{name: "created again", schedule: daily, length: 3 * day, takes: 30 * time.Minute, created: day + 12*time.Hour},
+	{name: "created again just before a run", schedule: daily, length: 2 * day, takes: 30 * time.Minute, created: day + 2*time.Hour},
 	{name: "a time zone", schedule: daily, timeZone: "Asia/Tokyo", length: 3 * day},
 	{name: "a time zone that kube-state-metrics ignores", schedule: daily, timeZone: "Asia/Tokyo", length: 3 * day, ignoresZone: true},
 	{
@@ -256,6 +265,13 @@ var cronJobStories = []cronJobStory{
 	{
 		name: "deleted or kube-state-metrics is gone", schedule: "@hourly", length: day, unseen: since(330 * time.Minute),
 		fires: map[string]period{"EtcdhaCronJobAbsent": since(345 * time.Minute)},
+	},
+	{
+		name: "deleted without any success", schedule: daily, length: day, failing: since(0), unseen: since(10 * time.Hour),
+		fires: map[string]period{
+			overdueAlert:          {3*time.Hour + overdueAfter, 615 * time.Minute},
+			"EtcdhaCronJobAbsent": since(615 * time.Minute),
+		},
 	},
 }
 

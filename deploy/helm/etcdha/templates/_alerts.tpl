@@ -5,6 +5,8 @@ Of (list $ cluster job): the rules for the CronJob of a cluster's backups.
 
 The rules take the scheduled times from Kubernetes, so they fit every schedule. A scheduled run has as long to succeed as its
 Job may last. Each metric is aggregated, because several replicas of kube-state-metrics export the same series.
+
+No rule may use a metric kube_*_created: OpenShift and the addon ksm-lite of kube-prometheus drop them.
 */}}
 {{- define "etcdha.cronJobRules" -}}
 {{- $root := index . 0 -}}{{- $cluster := index . 1 -}}{{- $job := index . 2 -}}
@@ -18,14 +20,13 @@ Job may last. Each metric is aggregated, because several replicas of kube-state-
 {{- $limit := include "etcdha.activeDeadline" $job.deadline | atoi -}}
 {{- $kubectl := printf "kubectl -n %s" $namespace -}}
 # Either a run was scheduled long ago and none has succeeded since, or Kubernetes has not started a run that was due long ago.
-# A CronJob has no time of success before its first one. The ranges bridge a restart of kube-state-metrics or Prometheus.
+# A CronJob has no time of success before its first one. The ranges bridge a restart of kube-state-metrics or Prometheus, and
+# a CronJob that was created again.
 - alert: EtcdhaCronJobOverdue
   expr: |-
     max(max_over_time(kube_cronjob_status_last_schedule_time{ {{- $own -}} }[1d] offset {{ $limit }}s))
-      > (
-        max(max_over_time(kube_cronjob_status_last_successful_time{ {{- $own -}} }[15m]))
-        or max(max_over_time(kube_cronjob_created{ {{- $own -}} }[15m]))
-      )
+      > (max(max_over_time(kube_cronjob_status_last_successful_time{ {{- $own -}} }[{{ add 86400 $limit }}s])) or vector(0))
+      and on () max_over_time(kube_cronjob_info{ {{- $own -}} }[15m])
     or
     max(max_over_time(kube_cronjob_next_schedule_time{ {{- $own -}} }[15m])) < time() - {{ $limit }}
       {{- if ne $job.timeZone "UTC" }}
@@ -66,7 +67,7 @@ Job may last. Each metric is aggregated, because several replicas of kube-state-
       To resume them: {{ $kubectl }} patch cronjob {{ $name }} -p '{"spec":{"suspend":false}}'
 
 - alert: EtcdhaCronJobAbsent
-  expr: absent(kube_cronjob_created{ {{- $own -}} })
+  expr: absent(kube_cronjob_info{ {{- $own -}} })
   for: 15m
   labels: {{ $critical }}
   annotations:
