@@ -97,7 +97,7 @@ func (o *SaveOptions) checkAndSetDefaults() error {
 	}
 
 	o.Emergency = o.Emergency || o.Missing != ""
-	o.UploadsAtOnce = o.UploadsAtOnce || o.IsForChange // such a backup has a short time limit
+	o.UploadsAtOnce = o.UploadsAtOnce || o.IsForChange // a command waits for such a backup
 	if o.LiveHash == "" {
 		o.LiveHash = LiveAuto
 	}

@@ -2,11 +2,13 @@ package members
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"path/filepath"
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -46,5 +48,25 @@ func TestAChangeGivesUpOnAStoreWhoseWritesHang_long(t *testing.T) {
 	if code != 0 {
 		t.Errorf("exit code %d\n%s", code, log)
 	}
-	e2etest.ExpectAll(t, log, "the backup after the change has failed", "not stored within 20s")
+	e2etest.ExpectAll(t, log, "the backup after the change has failed", "no progress for 20s")
+}
+
+// The upload takes about 35 seconds, in a single request.
+func TestASlowUploadAfterAChangeGoesOn_long(t *testing.T) {
+	t.Parallel()
+	c, server := e2etest.StartCluster(t, "37", 1), e2etest.StartS3(t)
+	server.MakeBucket(t, "backups")
+	c.Put(t, "key", e2etest.Noise(rand.New(rand.NewPCG(1, 2)), 35*32<<10))
+
+	config := filepath.Join(t.TempDir(), "config.yaml")
+	e2etest.WriteFile(t, config, fmt.Sprintf(`{stores: {s: {url: %q}},
+  clusters: [{name: default, endpoints: %s, tls: %s, stores: [s], encryption: {recipients: [none]},
+  jobs: {snapshot: {schedule: "@daily"}}}]}`,
+		server.URL("backups", "etcd", "rate-limit=32KiB"), c.EndpointList(), c.TLSKeys()))
+
+	_, log, code := e2etest.Etcdha(t, "member", "add", "m2", "--learner", "--peer-urls=https://127.0.0.1:9", "--config", config)
+
+	e2etest.ExpectExit(t, code, 0, log)
+	e2etest.ExpectAll(t, log, "upload: ", " in s3://backups/etcd")
+	expect.Omits(t, log, "has failed")
 }

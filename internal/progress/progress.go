@@ -35,6 +35,10 @@ func (c *counted) pass(p []byte) (int, error) {
 	}
 
 	n, err := c.next(p)
+	if n > 0 {
+		Note(c.ctx)
+	}
+
 	c.done += int64(n)
 	if c.report != nil {
 		c.report(c.done, c.total)

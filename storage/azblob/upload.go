@@ -153,7 +153,7 @@ func (u *upload) metadata() map[string]*string { return map[string]*string{idNam
 // newBody returns a request body whose reads fail once ctx is done. The request itself may be sent with a different
 // context, which is canceled some seconds after ctx; see [bucket.Lingering].
 func newBody(ctx context.Context, content []byte) io.ReadSeekCloser {
-	return streaming.NopCloser(bucket.Body(content, func() error {
+	return streaming.NopCloser(bucket.Body(ctx, content, func() error {
 		if ctx.Err() != nil {
 			return &canceledError{ctx.Err()}
 		}

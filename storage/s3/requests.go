@@ -176,7 +176,7 @@ func rejectLateAttempt(ctx context.Context, in middleware.FinalizeInput, next mi
 // newBody returns a request body whose reads fail once ctx is done. The request itself is sent with a different context,
 // which is canceled some seconds after ctx; see [bucket.Lingering].
 func newBody(ctx context.Context, content []byte) io.ReadSeeker {
-	return bucket.Body(content, func() error {
+	return bucket.Body(ctx, content, func() error {
 		if ctx.Err() != nil {
 			return &aws.RequestCanceledError{Err: ctx.Err()} // the SDK does not retry this error
 		}

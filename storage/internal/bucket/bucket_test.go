@@ -40,7 +40,7 @@ func TestReadDocumentTimesOut(t *testing.T) {
 // earlier sends nothing more.
 func TestStoppedBody(t *testing.T) {
 	var stop error
-	b := Body([]byte("content"), func() error { return stop })
+	b := Body(t.Context(), []byte("content"), func() error { return stop })
 	if _, err := io.ReadFull(b, make([]byte, len("content"))); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -40,15 +41,16 @@ func Late(ctx context.Context) error {
 }
 
 // Body returns a request body for use with a [Lingering] context. Each read first calls stopped, and fails if stopped
-// returns an error.
+// returns an error. Otherwise, it counts as progress of ctx, because a part can take minutes on a slow link.
 //
 // After all content has been sent, net/http reads the body once more. This final read never fails in that way. A failure
 // would make the client abandon the request, although the server still processes it.
-func Body(content []byte, stopped func() error) io.ReadSeeker {
-	return &body{bytes.NewReader(content), stopped}
+func Body(ctx context.Context, content []byte, stopped func() error) io.ReadSeeker {
+	return &body{ctx, bytes.NewReader(content), stopped}
 }
 
 type body struct {
+	ctx     context.Context
 	rest    *bytes.Reader // not embedded, because its WriteTo would bypass Read
 	stopped func() error
 }
@@ -57,6 +59,8 @@ func (b *body) Read(p []byte) (int, error) {
 	if err := b.stopped(); err != nil && b.rest.Len() > 0 {
 		return 0, err
 	}
+
+	progress.Note(b.ctx)
 	return b.rest.Read(p)
 }
 

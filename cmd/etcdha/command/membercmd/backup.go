@@ -181,7 +181,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 
 	s := snapshot.SaveOptions{
 		SpoolDir: o.spoolDir, LiveHash: snapshot.LiveAuto, IsForChange: true,
-		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("backup"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("backup"), Waiting: c.Waiting,
 	}
 	if err := o.seal.Apply(&s); err != nil {
 		return err

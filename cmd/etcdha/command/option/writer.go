@@ -25,7 +25,7 @@ type Writer struct {
 	// those in the stores.
 	IsUnasked bool
 
-	// IsOptional makes SaveFrom give up after half a minute, or later for a large db.
+	// IsOptional makes SaveFrom give up if the backup makes no progress for 20 seconds, or longer for a large db.
 	IsOptional bool
 
 	contents backup.Contents

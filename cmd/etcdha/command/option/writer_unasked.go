@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -22,22 +23,22 @@ const unaskedTimeout = 15 * time.Second
 // continuation says how the backups in a store relate to the live cluster.
 type continuation struct{ isContinued, isEmpty bool }
 
-// These constants give the time limit of a backup that is neither asked for nor needed. A canceled upload may take another ten
-// seconds to clean up.
+// These constants say how long a backup that is neither asked for nor needed may make no progress. The limit grows with the db,
+// because checking it and flushing it to a disk show no progress. A canceled upload may take another ten seconds to clean up.
 const (
 	optionalTime = 20 * time.Second
 	optionalRate = 5 << 20 // bytes of the db that add one second
 )
 
-// saveOptional is [Writer.Save] with a time limit, which grows with the size of the db.
+// saveOptional is [Writer.Save] for a backup that is canceled if it stalls.
 func (w *Writer) saveOptional(ctx context.Context, s snapshot.SaveOptions, endpoints []string) (*snapshot.Saved, error) {
 	limit := optionalTime + time.Duration(s.Member.Status.DbSize/optionalRate)*time.Second
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := progress.UntilStalled(ctx, limit)
 	defer cancel()
 
 	saved, err := w.Save(limited, s, endpoints)
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("%w: the backup was not stored within %s", storage.ErrUnavailable, limit)
+	if err != nil && errors.Is(context.Cause(limited), progress.ErrStalled) {
+		err = fmt.Errorf("%w: the backup has made no progress for %s", storage.ErrUnavailable, limit)
 	}
 	return saved, err
 }
