@@ -19,7 +19,7 @@ var (
 	// ErrUnavailable means that a store does not respond, or that the location is not a store. Package storage exports
 	// this error to other programs.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrFindings means that an audit found problems that the caller asked to treat as a failure.
+	// ErrFindings means that a command has worked, and has found problems that a script must notice.
 	ErrFindings = errors.New("findings")
 )
 

@@ -217,6 +217,8 @@ func exitCodeOf(err error) int {
 		return 11
 	case errors.Is(err, storage.ErrUnavailable):
 		return 12
+	case errors.Is(err, fail.ErrFindings):
+		return 13
 	}
 	return 1
 }

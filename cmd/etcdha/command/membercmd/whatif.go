@@ -2,6 +2,7 @@ package membercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -34,7 +35,7 @@ func whatIfCommand() *cli.Command {
 		UsageText: `etcdha member what-if --lose m1,m2
 etcdha member what-if --add m4,m5 --lose m1,m2`,
 		Description: `Removals and additions are simulated before failures. A new member counts as a healthy
-voter.`,
+voter. With --lose, the exit code is 13 if too few healthy voters would be left for quorum.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{Name: "lose", Destination: &o.lose, Usage: "`MEMBERS` to treat as failed (names or ids, comma separated)"},
 			&cli.StringSliceFlag{Name: "add", Destination: &o.add, Usage: "`NAMES` of new members, comma separated"},
@@ -81,16 +82,17 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 		return err
 	}
 
+	lost := question.checkQuorum(states[len(states)-1])
 	done, err := o.format.Print(c.Stdout, simulationOutput(states))
 	if done {
-		return err
+		return errors.Join(err, lost)
 	}
 
 	printSimulation(c.Stdout, seen, states)
 	for _, f := range controlplane.FindUnused(ctx, m.Client.Registry(m.Endpoints), seen, host.FindAPIServer()) {
 		console.Printf(c.Stdout, "\n  %s  %s\n", console.Paint(c.Stdout, console.Yellow, "warn"), f.Text)
 	}
-	return nil
+	return lost
 }
 
 // simulatedState is the state of the cluster after a simulated change.
@@ -136,6 +138,14 @@ func (q whatIfQuestion) simulate(o *membership.Observation) ([]simulatedState, e
 	}
 	ids, err := idsOf(o, state, q.lose)
 	return append(states, simulatedState{"without " + strings.Join(q.lose, ", "), state.Lose(ids...), nil}), err
+}
+
+// checkQuorum returns a [fail.ErrFindings] if the cluster would not survive the loss of the members, so that a script can stop.
+func (q whatIfQuestion) checkQuorum(last simulatedState) error {
+	if len(q.lose) == 0 || last.state.Count().Tolerates() >= 0 {
+		return nil
+	}
+	return fail.As(fail.ErrFindings, fmt.Errorf("quorum would be lost %s", last.what))
 }
 
 // withoutMember simulates "member remove", including any leadership transfer. It returns the resulting cluster, and the
