@@ -67,6 +67,9 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		return err
 	}
 
+	if !seen.HasQuorum {
+		fmt.Fprintln(console.Unheld(c.Stderr), "no quorum: this list comes from the members that answer, and may be out of date")
+	}
 	if err := o.print(c.Stdout, seen, seen.Alarms); err != nil {
 		return err
 	}
