@@ -35,7 +35,7 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 	}
 
 	if client, ok := options.Etcd.(observed.Connector); ok {
-		o.daemons = observed.Daemons(ctx, client, o.etcd, "")
+		o.daemons, _ = observed.Daemons(ctx, client, o.etcd, "")
 		o.lacksKubeSystem = observed.LacksKubeSystem(ctx, client, o.etcd)
 	}
 

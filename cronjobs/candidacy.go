@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -48,6 +49,8 @@ func newCandidacy(c *cluster) *candidacy {
 			Stays:  func() bool { return own.cluster.Load().capturesOnlyCluster() },
 			Due:    func() int { return own.cluster.Load().overdueTurns() },
 			Taken:  func(string) {},
+
+			Failures: func() []status.Failure { return own.cluster.Load().publishedFailures() },
 		})
 	}
 

@@ -37,6 +37,12 @@ type CaptureRun struct {
 	Report func(complete time.Time, err, damage error)
 }
 
+// captureState is what a capture has reported.
+type captureState struct {
+	status.Capture
+	failure *status.Failure // nil while the capture works
+}
+
 // capturePause is the wait before a failed capture (the copying of etcd's changes to a store) is restarted. Kubernetes compacts
 // etcd's history after five minutes. The pause is far shorter, so the restarted capture can still read the changes that it
 // missed during a brief failure.
@@ -49,7 +55,7 @@ func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 
 	// Allocate a new status for each call. A call from an earlier period as the active instance may still be running, and must
 	// not overwrite the status of this call.
-	state := &status.Capture{Store: store}
+	state := &captureState{Capture: status.Capture{Store: store}}
 	c.mu.Lock()
 	c.captures[store] = state
 	c.mu.Unlock()
@@ -95,13 +101,14 @@ func (t *term) captureOnce(ctx context.Context, worker Capturer, run CaptureRun)
 }
 
 // updateCapture stores the state that a capture has reported.
-func (c *cluster) updateCapture(state *status.Capture, complete time.Time, err, damage error) {
+func (c *cluster) updateCapture(state *captureState, complete time.Time, err, damage error) {
 	c.mu.Lock()
 	before := *state
 	if !complete.IsZero() {
 		state.Complete = complete
 	}
 	state.Err, state.Hint = "", ""
+	state.failure = nil
 	state.Damage = ""
 	state.Refused = errors.Is(err, fail.ErrUsage)
 	if damage != nil {
@@ -109,6 +116,8 @@ func (c *cluster) updateCapture(state *status.Capture, complete time.Time, err, 
 	}
 	if err != nil {
 		state.Err, state.Hint = err.Error(), fail.Hint(err)
+		state.failure = addAttempt(before.failure, err, c.o.Now())
+		state.failure.Store = state.Store
 	}
 	c.mu.Unlock()
 
@@ -149,7 +158,7 @@ func (c *cluster) captureStatus() (all []status.Capture) {
 	for _, store := range c.config.Capture {
 		capture := status.Capture{Store: store}
 		if state := c.captures[store]; state != nil {
-			capture = *state
+			capture = state.Capture
 		}
 		all = append(all, capture)
 	}

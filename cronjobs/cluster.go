@@ -84,7 +84,8 @@ type activity struct {
 	jobs            []*job                     // in the order of the configuration
 	runningAttempts int                        // number of running job attempts, except those of frequent read-only jobs
 	runningSaves    int                        // number of running attempts to take a backup
-	captures        map[string]*status.Capture // by store name; empty unless this instance is active
+	captures        map[string]*captureState // by store name; empty unless this instance is active
+	published publication
 }
 
 // observations holds the last observed state of a cluster and its stores.
@@ -129,7 +130,7 @@ func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
 		lifecycle:   lifecycle{reopenNow: make(chan struct{}, 1), done: make(chan struct{})},
 		observeNow:  make(chan struct{}, 1),
 		exclusive:   make(chan struct{}, 1),
-		activity:    activity{captures: make(map[string]*status.Capture)},
+		activity:    activity{captures: make(map[string]*captureState)},
 	}
 
 	c.accepting, c.stopAccepting = context.WithCancel(context.Background())
@@ -375,7 +376,9 @@ func (c *cluster) inherit(old *cluster) {
 			j.last = before.last
 			j.failingSince = before.failingSince
 			j.unsaved = before.unsaved
+			j.failure = before.failure
 			j.notifiedSlot = before.notifiedSlot
+			j.notifiedAttempt = before.notifiedAttempt
 			j.clusterID = before.clusterID
 			if j.schedule() == before.schedule() {
 				j.since = before.since

@@ -61,11 +61,18 @@ type KindError interface {
 // Deprecated: use KindError.
 type Kinder = KindError
 
+// ErrBusy marks an error of [Worker.Do] that means that the job must wait for other work on the members. The attempt is repeated,
+// and does not count as failed.
+var ErrBusy = errors.New("other work on the members is in progress")
+
 // Run describes one attempt to run a job.
 type Run struct {
 	Job     jobname.Name
 	Slot    time.Time // the scheduled time
 	Attempt int       // starts at 1
+
+	// Steps is shared by all attempts of the run, so that a retry repeats only what has failed; see [Step]. It may be nil.
+	Steps *Steps
 
 	// MayAct returns an error if it is no longer certain that this instance is the active one. Call it before each step that
 	// cannot be undone. A nil result is valid for a limited time. [election.Term] documents that time, and the one step that

@@ -89,6 +89,9 @@ type Candidate struct {
 	// Stays reports whether a handover to the preferred instance would cost more than it gains; see [election.Options.Stays]. May
 	// be nil.
 	Stays func() bool
+
+	// Failures returns what the holder of the lock publishes for other processes; see [status.Failure]. May be nil.
+	Failures func() []status.Failure
 }
 
 // Elector decides when this instance is active for one cluster. [election.Elector] implements it.

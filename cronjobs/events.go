@@ -1,6 +1,7 @@
 package cronjobs
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -63,6 +64,32 @@ func (c *cluster) logRun(r status.Record, isNew bool) {
 	default:
 		log.Info("a job was done", "summary", r.Summary)
 	}
+}
+
+// notifyAttempt reports a failed attempt as if it were the end of its run, although the run goes on. It reports one attempt per run.
+func (c *cluster) notifyAttempt(j *job, attempt status.Record) {
+	if j.notifiedAttempt != nil {
+		return
+	}
+
+	c.mu.Lock()
+	previousRun := j.last
+	c.mu.Unlock()
+
+	j.notifiedAttempt = &attempt
+	if undelivered := c.notifyRun(j, previousRun, time.Time{}, attempt); undelivered {
+		j.notifiedSlot = time.Time{} // so that the end of the run sends the event again
+	}
+}
+
+// notifyEnd is like [cluster.notifyRun], but an attempt that was already reported takes the place of the previous run.
+func (c *cluster) notifyEnd(j *job, previousRun *status.Record, failing time.Time, r status.Record) (undelivered bool) {
+	if attempt := j.notifiedAttempt; attempt != nil {
+		previousRun = attempt
+		failing = cmp.Or(failing, attempt.Started)
+		j.notifiedAttempt = nil
+	}
+	return c.notifyRun(j, previousRun, failing, r)
 }
 
 // notifyRun sends an event when a job begins to fail, and when it passes again. An ongoing failure is reported daily, and by

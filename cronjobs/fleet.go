@@ -73,6 +73,10 @@ func (c *cluster) status(now time.Time) status.Cluster {
 		Captures:    c.captureStatus(),
 		Observation: c.observed,
 	}
+	if c.isActive {
+		s.Failures = c.failures()
+	}
+
 	// Report the time without an active instance only if this instance takes part in the election. Otherwise, this instance
 	// cannot know whether another one is active.
 	if c.elector != nil {

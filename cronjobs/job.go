@@ -24,9 +24,15 @@ type job struct {
 	unsaved      []unsavedRecord // records that no store has accepted, oldest first
 	readAt       time.Time       // when the records were last read
 
+	// failure describes this instance's failed attempts since the job last passed, or is nil. It is replaced, never modified.
+	failure *status.Failure
+
 	// notifiedSlot is the scheduled time of the last run whose failure was sent to the webhooks. It needs no lock, because only
-	// the runs of this job use it, and they never overlap.
+	// the runs of this job use it, and they never overlap. The same holds for notifiedAttempt.
 	notifiedSlot time.Time
+
+	// notifiedAttempt is the failed attempt that was reported before its run had finished, or nil.
+	notifiedAttempt *status.Record
 
 	since     time.Time // when this process first loaded the job with its current schedule
 	clusterID string    // etcd's cluster id when this process last finished a run of the job
@@ -178,6 +184,10 @@ func (j *job) tick(now time.Time) {
 // setLast makes r the job's last run. The cluster's mu must be held.
 func (j *job) setLast(r *status.Record) {
 	j.last = r
+	if r.Passed && j.failure != nil && !r.Finished.Before(j.failure.Last) {
+		j.failure = nil
+	}
+
 	switch {
 	case r.Passed:
 		j.failingSince = time.Time{}

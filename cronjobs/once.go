@@ -31,9 +31,10 @@ import (
 // job has already run for that time. Any other run uses a whole second that begins after the previous run has ended. The run
 // waits for that second, so that two runs never share a slot.
 //
-// A job that keeps failing sends one event a day. If the event is not delivered, the next failed run sends it again.
+// A failure is reported when the run ends, or when its attempts have failed for [status.AlertAfter]. A job that keeps failing sends
+// one event a day. If the event is not delivered, the next failed run sends it again.
 //
-// A run leaves no record if ctx ends or the lock is lost. There is no grace period.
+// If ctx ends, the run stops without a grace period, and is recorded and reported as failed. A run that loses the lock leaves no record.
 func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (status.Record, error) {
 	c, j, err := d.find(cluster, job)
 	if err != nil {
@@ -43,7 +44,7 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 	r, err := d.once(ctx, c, j)
 	// A run that finished has already sent an event for its failure. Any other failure still needs an event.
 	isUnreported := err != nil && r.Finished.IsZero()
-	if isUnreported && ctx.Err() == nil && !errors.Is(err, errDaemonActive) {
+	if isUnreported && !errors.Is(err, errDaemonActive) {
 		c.sendFailure(notify.NotRun(cluster, string(job), err))
 	}
 	return r, err
@@ -55,12 +56,36 @@ var errDaemonActive = errors.New("the active daemon runs this job itself")
 func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Record, err error) {
 	defer fail.Recover(c.log, &err)
 
-	job := j.Name
 	o, err := c.openOnce()
 	if err != nil {
 		return status.Record{}, fmt.Errorf("open cluster %s: %w", c.config.Name, err)
 	}
 	defer o.worker.Close()
+
+	record, err = d.onceWithLock(ctx, o, j)
+	if hasBegun := !record.Started.IsZero(); hasBegun && ctx.Err() != nil && errors.Is(err, errInterrupted) {
+		record = c.withResult(record, c.stoppedError(j, record.Started))
+		o.finishRun(ctx, j, record)
+	}
+	return record, err
+}
+
+// stoppedError describes a run of [Daemon.Once] that was stopped from outside. It includes the error of the last failed attempt.
+func (c *cluster) stoppedError(j *job, started time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	stopped := fmt.Sprintf("the run was stopped after %s, before it had succeeded", status.Age(c.o.Now().Sub(started)))
+	if f := j.failure; f != nil {
+		return fail.WithHint(fmt.Errorf("%s: %s", stopped, f.Err), "%s", f.Hint)
+	}
+	return fail.WithHint(errors.New(stopped), "if a time limit or the CronJob's next run has stopped it, give the job more time")
+}
+
+// onceWithLock runs a job, and holds the election lock meanwhile as far as the job needs it; see [Daemon.Once].
+func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (record status.Record, err error) {
+	c := o.cluster
+	job := j.Name
 
 	unlocked := election.Term{MayAct: ctx.Err}
 	maxWait := j.Deadline
@@ -79,17 +104,20 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 
 	var holder string // name of the instance that holds the lock
 	var ran, alarmed bool
-	e := d.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isEligible, Due: c.overdueTurns, Taken: func(who string) {
-		holder = who
-		if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {
-			stop()
-		}
-	}, Alarmed: func() {
-		if job.Traits().NeedsLock {
-			alarmed = true
-			stop()
-		}
-	}})
+	e := d.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isEligible, Due: c.overdueTurns, Failures: c.publishedFailures,
+		Taken: func(who string) {
+			holder = who
+			if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {
+				stop()
+			}
+		},
+		Alarmed: func() {
+			if job.Traits().NeedsLock {
+				alarmed = true
+				stop()
+			}
+		},
+	})
 
 	go c.contain("election", func() { stopOnPermanentError(waiting, e, stop) })
 	e.Run(waiting, func(ctx context.Context, lock election.Term) {

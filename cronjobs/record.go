@@ -120,7 +120,7 @@ func (o *openCluster) finishRun(ctx context.Context, j *job, r status.Record) {
 	c.o.Ran(r)
 	// Work on a copy, because j.last points to r, and other goroutines may read it.
 	stored := r
-	stored.Undelivered = c.notifyRun(j, before, failing, r)
+	stored.Undelivered = c.notifyEnd(j, before, failing, r)
 	if r.Passed {
 		c.o.Passed(c.config.Name, j.Job)
 	}
@@ -147,6 +147,9 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 		}
 	}
 
+	if r.Passed {
+		j.failure = nil
+	}
 	j.setLast(r)
 	j.clusterID = c.observed.ID
 	if r.Job == jobname.Snapshot {

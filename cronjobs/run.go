@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// errInterrupted is the error of a run that was cut short because this instance stopped being active or is exiting. Such a run
-// writes no record, so the next active instance repeats it.
+// errInterrupted is the error of a run that was cut short because this instance stopped being active or is exiting. A daemon
+// writes no record of such a run, so the next active instance repeats it.
 var errInterrupted = errors.New("the run was interrupted")
 
 // run holds the state of one scheduled run of a job, across all its attempts.
@@ -26,6 +26,8 @@ type run struct {
 	deadline    time.Time
 	nextSlotAt  time.Time // start of the next scheduled run, or the zero time if there is none
 	isForChange bool      // see [Run.IsForChange]
+
+	steps Steps
 
 	// refusedSince is when the current series of refusals began, or zero if the last attempt had another error.
 	refusedSince time.Time
@@ -77,14 +79,14 @@ func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (statu
 		return r.record, err
 	}
 
-	r.record.Finished = wallTime(c.o.Now())
-	r.record.Passed = err == nil
+	r.record = c.withResult(r.record, err)
 	r.record.Summary = summary
 	r.record.Audit = r.audit.Load()
 	r.record.Backup, _ = r.backup.Load().(string)
-	if err != nil {
-		r.record.Error, r.record.Hint = err.Error(), fail.Hint(err)
-		r.record.Kind = errorKind(err)
+
+	// The run that this one has replaced may have recorded its failure only after this run began. That alert needs a recovery.
+	if t.isOnce && j.Name != jobname.Snapshot && err == nil {
+		_ = t.opened.readLast(ctx, j) // after an error, the earlier reading applies
 	}
 
 	t.opened.finishRun(ctx, j, r.record)
@@ -96,6 +98,17 @@ func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (statu
 		signal(c.observeNow)
 	}
 	return r.record, err
+}
+
+// withResult returns the record of a run that ends now. err is nil if the run has passed.
+func (c *cluster) withResult(r status.Record, err error) status.Record {
+	r.Finished = wallTime(c.o.Now())
+	r.Passed = err == nil
+	if err != nil {
+		r.Error, r.Hint = err.Error(), fail.Hint(err)
+		r.Kind = errorKind(err)
+	}
+	return r
 }
 
 // tryUntilDone repeats the job until it passes, fails with a final error, or has no time for another attempt.
@@ -124,14 +137,22 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 		case ctx.Err() != nil || r.term.lock.MayAct() != nil:
 			return "", fmt.Errorf("%w: %w", errInterrupted, err)
 		case limited.Err() != nil:
-			return summary, &deadlineError{r.job.Deadline, err}
-		case isFinal(r.job.Name, err) || !r.hasTime(pause) || r.hasLastingRefusal(err):
+			err = &deadlineError{r.job.Deadline, err}
+		}
+
+		failure := c.noteFailure(r.job, err)
+		wait := shortenPause(pause, failure)
+		isOver := limited.Err() != nil || isFinal(r.job.Name, err)
+		if isOver || !r.hasTime(wait) || r.hasLastingRefusal(err) {
 			return summary, err
 		}
 
-		r.logRetry(ctx, pause, err)
+		r.logRetry(ctx, wait, err)
 		c.addTrouble(string(r.job.Name), err)
-		r.pause(limited, pause)
+		if failure != nil && failure.IsLasting() {
+			c.notifyAttempt(r.job, c.withResult(r.record, err))
+		}
+		r.pause(limited, wait)
 
 		var ok bool
 		leave, ok = c.enter(limited, r.job.Name)
@@ -150,7 +171,16 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 	}
 }
 
-// refusalLimit is how long a run of [Daemon.Once] retries a refusal. Its caller learns of the failure only when the run ends.
+// shortenPause limits a pause so that an attempt starts when the failure would become lasting. That attempt decides whether the
+// webhooks are told, so a shorter trouble raises no alert. f may be nil.
+func shortenPause(pause time.Duration, f *status.Failure) time.Duration {
+	if f == nil || f.IsLasting() {
+		return pause
+	}
+	return min(pause, status.AlertAfter-f.Last.Sub(f.First))
+}
+
+// refusalLimit is how long a run of [Daemon.Once] retries a refusal. A person or a script may be waiting for its exit code.
 const refusalLimit = 2 * time.Minute
 
 // hasLastingRefusal reports whether a run of [Daemon.Once] has met only refusals for refusalLimit. Call it after each failed attempt.
@@ -196,7 +226,7 @@ func (r *run) try(ctx context.Context) (summary string, err error) {
 	r.record.Attempts++
 	o.cluster.setRunning(r.job, r.record.Started, r.record.Attempts)
 	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts, IsForChange: r.isForChange,
-		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.isConcurrent, Audited: r.audit.Store,
+		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.isConcurrent, Audited: r.audit.Store, Steps: &r.steps,
 		Saved: func(id string) { r.backup.Store(id) }, Suspicious: r.term.onSuspicious})
 }
 

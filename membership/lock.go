@@ -55,6 +55,7 @@ type lockValue struct {
 	Rejection string `json:"rejection,omitempty"`
 	Backup    string `json:"backup,omitempty"`
 	Level     int    `json:"level,omitempty"`
+	Failures  string `json:"failures,omitempty"`
 	Intent    intent `json:"intent,omitzero"`
 }
 
@@ -64,6 +65,7 @@ func (v lockValue) updated(o LockOptions) lockValue {
 	v.Rejection = o.Rejection
 	v.Backup = o.Backup
 	v.Level = o.Level
+	v.Failures = o.Failures
 	return v
 }
 
@@ -102,8 +104,11 @@ type LockOptions struct {
 	Backup string
 	Level  int
 
+	// Failures describes the holder's work that currently fails, or is "". It is published in the lock's value.
+	Failures string
+
 	// Current returns the options as they are now. If it is not nil, the lock calls it after each renewal, and publishes
-	// changes of Keys, Rejection, Backup and Level.
+	// changes of Keys, Rejection, Backup, Level and Failures.
 	Current func() LockOptions
 
 	// PlannedUntil applies to the lock at [RunningKey]. Until this time, disruptions that the lock's holder causes are

@@ -121,6 +121,10 @@ func (t *alerter) observe(c *status.Cluster, now time.Time) {
 
 	t.view.Cluster = c
 	t.view.now = now
+	if t.view.isDown() || c.HasPlannedWork || !c.Here {
+		t.view.disturbed = now
+	}
+
 	t.self.observe(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
 

@@ -32,8 +32,8 @@ const (
 	// cluster.
 	runDelay = 10 * time.Minute
 
-	// stallLimit is how long the capture of changes may stall before an alert is sent. Kubernetes compacts etcd's
-	// history after this time, so a longer stall leaves a gap in the captured changes.
+	// stallLimit is how long the capture of changes may stall without failed attempts before an alert is sent. Kubernetes
+	// compacts etcd's history after this time, so a longer stall leaves a gap in the captured changes.
 	stallLimit = 5 * time.Minute
 )
 
@@ -84,6 +84,14 @@ type view struct {
 	// excused holds, for each job, the last time when a failure of the job could be blamed on an outside cause, such as an
 	// outage. Any time during which this instance is not the active one counts as such a time.
 	excused map[jobname.Name]time.Time
+
+	// disturbed is the last time when etcd was down, a command worked on the members, or this instance was not the active one.
+	disturbed time.Time
+}
+
+// isLasting reports whether attempts have kept failing for long enough to open an alert, while nothing disturbed them. f may be nil.
+func (v view) isLasting(f *status.Failure) bool {
+	return f != nil && f.IsLasting() && f.Last.Sub(v.disturbed) >= status.AlertAfter
 }
 
 // problems returns the current problems, the worst first: the causes that put the cluster in danger, the failed jobs, and a
@@ -115,8 +123,16 @@ func (v view) problems(inOutage bool) (all []problem) {
 		}
 	}
 
+	for _, f := range v.Failures {
+		if v.IsUnrecorded(f, v.now) && v.isLasting(&f) {
+			p := v.jobProblem(f.AsJob(), len(dangers) > 0)
+			p.Since = f.First
+			all = append(all, p)
+		}
+	}
+
 	for _, c := range v.Coverages(v.now) {
-		if c.Behind {
+		if c.Behind || v.isLasting(v.CaptureFailure(c.Store)) {
 			return append(all, v.captureProblem(c))
 		}
 	}
@@ -326,6 +342,9 @@ func (v view) captureProblem(c status.Coverage) problem {
 		p.Text += " for " + status.Age(stopped)
 		p.delay = settleDelay
 	}
+	if v.isLasting(v.CaptureFailure(c.Store)) {
+		p.delay = 0
+	}
 	if c.Err != "" {
 		p.Text += ": " + firstLine(c.Err)
 	}
@@ -347,7 +366,7 @@ func (v view) recoveryText(a *alert) (text string, isKnown bool) {
 		isOver := isHealthy || v.hasRunSince(name, a.Since) && !v.mayBeExcused(name)
 		return v.Name + ": " + v.jobRecoveryText(a), v.Here && isOver
 	case notify.Capture:
-		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() })
+		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() || c.Err != "" })
 		return v.Name + ": " + v.captureRecoveryText(), v.Here && !isUnknown
 	case notify.Election:
 		return fmt.Sprintf("%s: %s runs the jobs", v.Name, v.Active), v.Active != ""

@@ -218,6 +218,7 @@ func (e elector) Reconfigure(c config.Cluster) bool { return e.registry.Reconfig
 
 func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Elector {
 	registry := s.registry(c)
+	registry.Failures = of.Failures
 
 	return elector{registry: registry, Elector: election.New(election.Options{
 		Cluster: c.Name, Self: registry.Instance, Registry: registry,

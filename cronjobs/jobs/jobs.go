@@ -211,6 +211,9 @@ func (w *Worker) Do(ctx context.Context, run cronjobs.Run) (string, error) {
 	if errors.Is(err, storage.ErrUnavailable) {
 		err = asStoreError(err)
 	}
+	if _, isLocked := errors.AsType[*membership.LockedError](err); isLocked {
+		err = fail.As(cronjobs.ErrBusy, err)
+	}
 	return summary, err
 }
 

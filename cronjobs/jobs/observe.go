@@ -181,7 +181,7 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 	left := findUnfinished(append(work, unfinished.Observed(ctx, client, o)...))
 	seen.Findings = observed.Findings(slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)))
 	seen.Certificates = w.certificates(o)
-	seen.Daemons = observed.Daemons(ctx, client, o, w.cluster.Name)
+	seen.Daemons, seen.Failures = observed.Daemons(ctx, client, o, w.cluster.Name)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	return seen
 }

@@ -48,6 +48,10 @@ type RegistryOptions struct {
 
 	// Backups returns the report that is published in the instance's entry. Backups may be nil.
 	Backups func() status.BackupReport
+
+	// Failures returns what is published in the election lock. The instance's entry would not do, because an instance whose backups
+	// fail gives up its entry. Failures may be nil.
+	Failures func() []status.Failure
 }
 
 // Registry implements [election.Registry] with keys in the cluster's own etcd. It keeps its connections to the members open.
@@ -88,7 +92,15 @@ func (r *Registry) Close() error {
 // Lead implements [election.Registry]. An instance never takes over a lock that is held under its own name, because the
 // previous process with that name may still be running.
 func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
-	return r.lock(ctx, r.lockOptions(r.prefix+"active", 0))
+	o := r.lockOptions(r.prefix+"active", 0)
+	if r.Failures != nil {
+		o.Current = func() membership.LockOptions {
+			current := o
+			current.Failures = observed.EncodeFailures(r.Failures())
+			return current
+		}
+	}
+	return r.lock(ctx, o)
 }
 
 // jobLockPrefix is the prefix of the locks of single runs. They are not below the election's prefix, where released versions

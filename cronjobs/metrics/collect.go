@@ -47,6 +47,11 @@ func (s *scrape) cluster(c *status.Cluster) {
 	for i := range c.Jobs {
 		s.job(c, &c.Jobs[i])
 	}
+	for _, f := range c.Failures {
+		if c.IsUnrecorded(f, s.now) && f.IsLasting() {
+			s.at(jobFailedAt, f.Last, c.Name, string(f.Job), failureKind(f.AsJob().Last))
+		}
+	}
 }
 
 // members exports the last observation of the members, unless it failed or is too old: the old

@@ -139,7 +139,8 @@ var (
 	jobLastAge  = gauge("job_last_run_age_seconds", "Time since the last run ended.", "cluster", "job_name")
 	jobPassed   = gauge("job_last_run_successful", "1 if the last run succeeded.", "cluster", "job_name")
 	jobFailedAt = gauge("job_last_failure_timestamp_seconds",
-		"When the last run failed. Absent once the failure is resolved.", "cluster", "job_name", "kind")
+		"When the last run failed, or the last attempt of a run that has failed for a minute. Absent once the failure is resolved.",
+		"cluster", "job_name", "kind")
 	jobDuration  = gauge("job_last_run_duration_seconds", "Duration of the last run, including retries.", "cluster", "job_name")
 	jobSuccessAt = gauge("job_last_success_timestamp_seconds", "When the last successful run ended.", "cluster", "job_name")
 	jobSuccess   = gauge("job_last_success_age_seconds", "Time since the last successful run ended.", "cluster", "job_name")

@@ -52,10 +52,11 @@ func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
 // Coverage describes how up to date the change log in one store is, as far as this instance knows.
 type Coverage struct {
-	// Capture is the state of the task that writes the change log, with two additions from reading the stored log:
+	// Capture is the state of the task that writes the change log, with these additions:
 	//
-	//   - Damage also includes damage that was found during that read.
-	//   - On a daemon that does not run the task, Complete is the time at which the stored log ends.
+	//   - Damage also includes damage that was found while the stored log was read.
+	//   - On a daemon that does not run the task, Complete is the time at which the stored log ends. Err and Hint are what the
+	//     active daemon has published.
 	Capture
 
 	Log *Log
@@ -84,6 +85,9 @@ func (c *Cluster) Coverages(now time.Time) []Coverage {
 func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v := Coverage{Capture: capture, Log: &s.Log}
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
+	if f := c.CaptureFailure(s.Name); f != nil {
+		v.Err, v.Hint = f.Err, f.Hint
+	}
 
 	// Ignore the progress that the log's writer reports if the log that was read is broken or empty. The writer may be
 	// appending to a different log, which belongs to another history of the cluster.
@@ -168,7 +172,7 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 // restartLag is the longest delay of a change log that a reboot of the daemon's host can explain.
 const restartLag = 10 * time.Minute
 
-// code returns the finding code for a change log that is behind.
+// code returns the finding code for a change log that is behind, or whose capture fails.
 func (v Coverage) code() string {
 	switch {
 	case v.Err != "":
@@ -181,7 +185,7 @@ func (v Coverage) code() string {
 	return finding.CaptureBehind
 }
 
-// checkCaptures adds warnings for change logs that are behind, damaged or unreadable.
+// checkCaptures adds warnings for captures that fail, and for change logs that are behind, damaged or unreadable.
 func (j *judgement) checkCaptures() {
 	defaultHint := "on " + j.Active + ", " + daemonLogHint
 	if j.Here {
@@ -195,8 +199,9 @@ func (j *judgement) checkCaptures() {
 		code := v.code()
 
 		switch {
-		case !v.Behind || j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
-		case v.Refused || v.Complete.IsZero():
+		case j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
+		case !v.Behind && v.Err == "":
+		case !v.Behind || v.Refused || v.Complete.IsZero():
 			j.addWithError(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)
 		default:

@@ -379,24 +379,10 @@ func (j *judgement) checkJobs() {
 	for i := range j.Jobs {
 		job := &j.Jobs[i]
 
-		// Skip two failures that other checks already report: a failed health job, and a rehearsal that found a damaged
-		// backup.
-		reportedElsewhere := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.rehearsalFoundDamage()
-		if j.Fails(job) && !reportedElsewhere {
-			r := job.Last
-			level := Warning
-			hint := cmp.Or(r.Hint, j.manualRunHint(job.Name))
-			if j.Disproves(job) {
-				level = Danger
-				hint = lines(r.Hint, j.manualRunHint(job.Name))
-			}
-
-			format := "%s failed %s"
-			if r.Kind == KindPutOff {
-				format = "%s was put off %s"
-			}
-			j.addWithError(level, hint, r.Error, format, job.Name, Relative(r.Finished, j.now))
-			j.setTopic(failureCode(job))
+		// checkProofs reports a rehearsal that found a damaged backup.
+		isReported := job.Name == jobname.Rehearse && j.rehearsalFoundDamage()
+		if j.Fails(job) && !isReported {
+			j.addFailedJob(job)
 		}
 
 		// Do not repeat what checkBackups reports. It covers an overdue snapshot job. It also covers a verify or rehearse
@@ -405,6 +391,12 @@ func (j *judgement) checkJobs() {
 			j.add(Warning, j.manualRunHint(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 			j.setBrief(string(job.Name) + " is overdue")
 			j.setTopic(finding.JobOverdue)
+		}
+	}
+
+	for _, f := range j.Failures {
+		if j.IsUnrecorded(f, j.now) {
+			j.addFailedJob(f.AsJob())
 		}
 	}
 }

@@ -82,6 +82,9 @@ type Observation struct {
 	Remedies Remedies
 	Daemons  Daemons // see [Cluster.KnownDaemons]
 
+	// Failures lists the jobs and captures of the active daemon whose latest attempt has failed.
+	Failures []Failure
+
 	HasPlannedWork bool // an etcdha command is working on the members
 
 	// LacksKubeSystem is true if the kube-system namespace is known to be missing. That is normal if Kubernetes does

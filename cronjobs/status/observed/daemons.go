@@ -57,21 +57,51 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 	return active, registered
 }
 
-// Daemons reads from etcd the daemons that are registered for the named cluster. An empty name selects all clusters.
+// EncodeFailures returns the failures in the form in which the holder of the election lock publishes them.
+func EncodeFailures(all []status.Failure) string {
+	if len(all) == 0 {
+		return ""
+	}
+
+	encoded, _ := json.Marshal(all) // fails only for a year after 9999
+	return string(encoded)
+}
+
+// failures returns what the holders of the election locks have published. It ignores keys that were restored from a backup.
+func failures(found *pb.RangeResponse) (all []status.Failure) {
+	for _, kv := range found.Kvs {
+		var lock struct {
+			ClusterID uint64 `json:"clusterID"`
+			Failures  string `json:"failures"`
+		}
+		if json.Unmarshal(kv.Value, &lock) != nil || lock.ClusterID != found.GetHeader().GetClusterId() {
+			continue
+		}
+
+		var published []status.Failure
+		if json.Unmarshal([]byte(lock.Failures), &published) == nil {
+			all = append(all, published...)
+		}
+	}
+	return all
+}
+
+// Daemons reads from etcd the daemons that are registered for the named cluster, and the failures of the active one. An empty name
+// selects all clusters.
 //
 // It returns nil if the read fails. It also returns nil while etcd has an alarm, because daemons cannot register then.
-func Daemons(ctx context.Context, client Connector, o *membership.Observation, cluster string) status.Daemons {
+func Daemons(ctx context.Context, client Connector, o *membership.Observation, cluster string) (status.Daemons, []status.Failure) {
 	if len(o.Alarms) > 0 {
-		return nil
+		return nil, nil
 	}
 
 	prefix := strings.TrimSuffix(ElectionPrefix+cluster, "/") + "/"
 	found := readFromLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
 	if found == nil {
-		return nil
+		return nil, nil
 	}
 
 	_, registered := Election(found)
 	isSingleRun := func(d status.Daemon) bool { return strings.HasSuffix(d.Name, election.OnceSuffix) }
-	return append(status.Daemons{}, slices.DeleteFunc(registered, isSingleRun)...)
+	return append(status.Daemons{}, slices.DeleteFunc(registered, isSingleRun)...), failures(found)
 }
