@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/diskspace"
@@ -97,7 +98,7 @@ func (w *Worker) replayAll(ctx context.Context, v *openedStore, h *replay.Histor
 
 // rehearseChanges tests a restore of the backup named latest together with all changes that were captured after it. It does
 // nothing if there are no such changes. It returns text to append to the job's summary.
-func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *snapshot.Backup) (string, error) {
+func (w *Worker) rehearseChanges(ctx context.Context, run cronjobs.Run, v *openedStore, latest *snapshot.Backup) (string, error) {
 	if !slices.Contains(w.cluster.Capture, v.name) {
 		return "", nil
 	}
@@ -127,7 +128,7 @@ func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *sn
 
 	renewed := ""
 	if lacksKeys != nil {
-		renewed, err = w.saveNewKeys(ctx, v)
+		renewed, err = w.saveNewKeys(ctx, run, v)
 	}
 	return fmt.Sprintf("; also rehearsed the change log up to revision %d%s", now.Revision, renewed), err
 }
@@ -139,7 +140,7 @@ const turnWait = time.Minute
 // saveNewKeys takes and rehearses a new backup, in order to save a new encryption-at-rest key. It is called when the
 // captured changes need a key that the last backup lacks. If the new backup also lacks the key, its rehearsal report
 // puts the cluster's status at Danger. saveNewKeys returns text to append to the job's summary.
-func (w *Worker) saveNewKeys(ctx context.Context, v *openedStore) (string, error) {
+func (w *Worker) saveNewKeys(ctx context.Context, run cronjobs.Run, v *openedStore) (string, error) {
 	c := v.cache.capture.Load()
 	if c == nil {
 		return ", but the backup lacks an encryption-at-rest key that these changes need", nil
@@ -169,7 +170,7 @@ func (w *Worker) saveNewKeys(ctx context.Context, v *openedStore) (string, error
 		return "", err
 	}
 
-	return "; the backup lacked an encryption-at-rest key, so new backup " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
+	return "; the backup lacked an encryption-at-rest key, so new backup " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, run, v, b)
 }
 
 // changeLogError marks err as an error of the change log. If err shows damage, it also makes the capture take a new

@@ -151,7 +151,7 @@ func TestOlderBackupRehearsedByHand(t *testing.T) {
 	ids := w.save(2)
 	slot := w.slot()
 	worker, v := w.worker(), w.openStore("local")
-	w.must(worker.rehearseOne(t.Context(), v, w.backups("local")[0]))
+	w.must(worker.rehearseOne(t.Context(), cronjobs.Run{}, v, w.backups("local")[0]))
 	if summary := w.mustDo(jobname.Rehearse, slot); !strings.HasPrefix(summary, "local: "+ids[1]+" restored and compared in ") {
 		t.Errorf("summary %q", summary)
 	}

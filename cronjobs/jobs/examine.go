@@ -20,14 +20,14 @@ var _ = register(jobname.VerifySample, (*Worker).verifySample)
 
 // verifySample checks the stored bytes of the newest backup, and of a sample of the least recently read backups.
 func (w *Worker) verifySample(ctx context.Context, run cronjobs.Run) (string, error) {
-	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+	return w.forEachStore(ctx, run, func(ctx context.Context, v *openedStore) (string, error) {
 		e, all, err := w.newExamination(ctx, v)
 		if err != nil {
 			return "", err
 		}
 
 		e.check = func(b *snapshot.Backup) (snapshot.Checks, error) { return v.VerifyStored(ctx, b, w.Now) }
-		e.examineAll(ctx, e.sample(ctx, all, w.cluster.Sample, run))
+		e.examineAll(ctx, run, e.sample(ctx, all, w.cluster.Sample, run))
 		return e.summary(all, run.Slot, "all intact"), e.err()
 	})
 }
@@ -101,7 +101,7 @@ var _ = register(jobname.Verify, deferrable((*Worker).verify))
 // verify fully verifies all backups, or as many as the budget allows, and replays the captured changes. It skips
 // backups that an earlier attempt or an operator has verified since the run's scheduled time.
 func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
-	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+	return w.forEachStore(ctx, run, func(ctx context.Context, v *openedStore) (string, error) {
 		e, all, err := w.newExamination(ctx, v)
 		if err != nil {
 			return "", err
@@ -117,7 +117,7 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 
 		left := slices.DeleteFunc(slices.Clone(chosen), func(b *snapshot.Backup) bool { return e.isVerified(ctx, b, run) })
 		e.sortByLastExamined(left)
-		e.examineAll(ctx, left)
+		e.examineAll(ctx, run, left)
 
 		opensNone := w.identities != nil && e.undecrypted > 0 && e.undecrypted == len(chosen)
 		if opensNone || w.CheckIdentities() != nil {
@@ -130,7 +130,7 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		}
 		summary := e.summary(all, run.Slot, good)
 
-		changes, err := w.verifyChanges(ctx, v, bases)
+		changes, err := cronjobs.Step(run, v.step("verify", "changes"), func() (string, error) { return w.verifyChanges(ctx, v, bases) })
 		if err != nil {
 			e.failed = append(e.failed, err)
 		} else if len(e.failed) == 0 {
@@ -234,14 +234,14 @@ const maxUnavailable = 3
 
 // examineAll checks the backups in order, and stores a report for each. It continues after a damaged backup, and stops
 // when ctx ends.
-func (e *examination) examineAll(ctx context.Context, backups []*snapshot.Backup) {
+func (e *examination) examineAll(ctx context.Context, run cronjobs.Run, backups []*snapshot.Backup) {
 	unavailable := 0
 	for _, b := range backups {
 		if ctx.Err() != nil || unavailable == maxUnavailable {
 			return
 		}
 
-		err := e.examine(ctx, b)
+		err := e.examine(ctx, run, b)
 		if errors.Is(err, storage.ErrUnavailable) {
 			unavailable++
 		} else {
@@ -257,8 +257,9 @@ func (e *examination) examineAll(ctx context.Context, backups []*snapshot.Backup
 	}
 }
 
-func (e *examination) examine(ctx context.Context, b *snapshot.Backup) error {
-	checks, err := e.check(b)
+// examine checks a backup and stores the report. If only the report fails, a retry does not read the backup again.
+func (e *examination) examine(ctx context.Context, run cronjobs.Run, b *snapshot.Backup) error {
+	checks, err := cronjobs.Step(run, e.store.step("verify", b.ID), func() (snapshot.Checks, error) { return e.check(b) })
 	if err != nil || checks.Err() != nil {
 		if gone, goneErr := e.store.Gone(ctx, b); goneErr == nil && gone { // a concurrent prune removed the backup
 			return nil
@@ -274,7 +275,7 @@ func (e *examination) examine(ctx context.Context, b *snapshot.Backup) error {
 		e.undecrypted++
 	}
 
-	return e.store.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportVerification, Time: e.Now(), Checks: checks, Etcdha: e.Version})
+	return e.store.conclude(ctx, run, b, snapshot.Report{Kind: snapshot.ReportVerification, Time: e.Now(), Checks: checks, Etcdha: e.Version})
 }
 
 // summary describes how many backups were read, and appends the given verdict if nothing failed. If no backup was read, the

@@ -46,7 +46,8 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 		return "", err
 	}
 
-	report, err := w.rehearseForeign(ctx, newest)
+	step := fmt.Sprintf("rehearse %s, %d bytes, modified %d", newest.Key, newest.Size, newest.Modified.UnixNano())
+	report, err := cronjobs.Step(run, step, func() (*dbfile.Report, error) { return w.rehearseForeign(ctx, newest) })
 	if errors.Is(err, seal.ErrNoIdentity) {
 		err = fail.ReplaceHint(fail.As(fail.ErrUsage, err), "add its private key to encryption.identityFiles")
 	}
@@ -80,7 +81,7 @@ func (w *Worker) usedStores() []config.Store {
 // pruneRecords removes old job records. The prune job normally does that, but a cluster that is configured without endpoints
 // cannot have a prune job.
 func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
-	_, err := w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+	_, err := w.forEachStore(ctx, run, func(ctx context.Context, v *openedStore) (string, error) {
 		return "", (&pruner{Worker: w, store: v, run: run}).removeRecords(ctx)
 	})
 	if err != nil {

@@ -38,7 +38,7 @@ func (w *Worker) prune(ctx context.Context, run cronjobs.Run) (string, error) {
 		return "", err
 	}
 
-	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+	return w.forEachStore(ctx, run, func(ctx context.Context, v *openedStore) (string, error) {
 		if _, err := v.listChecked(ctx); err != nil {
 			return "", err
 		}

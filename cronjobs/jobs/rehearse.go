@@ -25,7 +25,7 @@ var _ = register(jobname.Rehearse, deferrable((*Worker).rehearse))
 // rehearse test-restores the newest backup of each store, and then the changes captured after that backup. It covers
 // every store, because only the remote stores survive the loss of this host.
 func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error) {
-	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+	return w.forEachStore(ctx, run, func(ctx context.Context, v *openedStore) (string, error) {
 		if _, err := v.listChecked(ctx); err != nil {
 			return "", err
 		}
@@ -34,19 +34,19 @@ func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error)
 			return "", err
 		}
 
-		summary, err := w.rehearseOnce(ctx, v, b, run.Slot)
+		summary, err := w.rehearseOnce(ctx, run, v, b)
 		if err != nil {
 			return "", err
 		}
 
-		changes, err := w.rehearseChanges(ctx, v, b)
+		changes, err := w.rehearseChanges(ctx, run, v, b)
 		return summary + changes, err
 	})
 }
 
 // rehearseOnce rehearses the latest backup, unless an earlier attempt has done so.
-func (w *Worker) rehearseOnce(ctx context.Context, v *openedStore, b *snapshot.Backup, slot time.Time) (string, error) {
-	switch id, err := w.findRehearsed(ctx, v, b, slot); {
+func (w *Worker) rehearseOnce(ctx context.Context, run cronjobs.Run, v *openedStore, b *snapshot.Backup) (string, error) {
+	switch id, err := w.findRehearsed(ctx, v, b, run.Slot); {
 	case err != nil:
 		return "", err
 	case id != "":
@@ -54,7 +54,7 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *openedStore, b *snapshot.B
 	}
 
 	began := w.Now()
-	if err := w.rehearseOne(ctx, v, b); err != nil {
+	if err := w.rehearseOne(ctx, run, v, b); err != nil {
 		return "", fmt.Errorf("backup %s: %w", b.ID, err)
 	}
 	return fmt.Sprintf("%s restored and compared in %.1f s", b.ID, w.Now().Sub(began).Seconds()), nil
@@ -131,21 +131,24 @@ func (w *Worker) singleSource(catalog *snapshot.Catalog) *source.Stores {
 	return &source.Stores{Open: []source.Store{{URL: catalog.Store.String(), Catalog: catalog}}, Log: w.Log}
 }
 
-// rehearseOne rehearses one backup and stores a report.
-func (w *Worker) rehearseOne(ctx context.Context, v *openedStore, b *snapshot.Backup) error {
-	o := w.rehearsalOptions()
-	o.Keys = b.TotalKeys
-	if err := o.CheckHost(ctx, b.DB.Size, b.DB.Size); err != nil { // fail before downloading the backup
-		return err
-	}
+// rehearseOne rehearses one backup and stores a report. If only the report fails, a retry does not restore the backup again.
+func (w *Worker) rehearseOne(ctx context.Context, run cronjobs.Run, v *openedStore, b *snapshot.Backup) error {
+	checks, err := cronjobs.Step(run, v.step("rehearse", b.ID), func() (snapshot.Checks, error) {
+		o := w.rehearsalOptions()
+		o.Keys = b.TotalKeys
+		if err := o.CheckHost(ctx, b.DB.Size, b.DB.Size); err != nil { // fail before downloading the backup
+			return nil, err
+		}
 
-	checks, logs, err := source.FromBackup(v.Catalog, b, w.Now).Rehearse(ctx, o)
-	w.keepLogs(v.name, logs)
+		checks, logs, err := source.FromBackup(v.Catalog, b, w.Now).Rehearse(ctx, o)
+		w.keepLogs(v.name, logs)
+		return checks, err
+	})
 	if err != nil {
 		return err
 	}
 
-	err = v.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: w.Now(), Checks: checks, Etcdha: w.Version})
+	err = v.conclude(ctx, run, b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: w.Now(), Checks: checks, Etcdha: w.Version})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
@@ -128,23 +129,15 @@ func (w *Worker) openStores(ctx context.Context) (open []*openedStore, failed []
 // forEachStore calls do for each store in order, and combines the summaries and errors, labeled with the store names. A
 // failure of one store does not affect the others. Each store gets an equal share of the remaining time. The listings
 // that the callback requests bypass the cache.
-func (w *Worker) forEachStore(ctx context.Context, do func(context.Context, *openedStore) (summary string, err error)) (string, error) {
+//
+// Each store is a [cronjobs.Step] of the run, so a retry skips the stores that are done.
+func (w *Worker) forEachStore(ctx context.Context, run cronjobs.Run, do storeFunc) (string, error) {
 	stores, failed := w.openStores(ctx)
 	var done []string
 
 	for i, v := range stores {
 		share, cancel := w.shareTime(ctx, len(stores)-i)
-		summary, err := catchPanic(w.Log, func() (string, error) {
-			v.Store = v.uncached
-			v.cache.listings.invalidate(w.Now()) // make findHidden use a fresh listing
-			defer func() { v.cache.listings.invalidate(w.Now()) }()
-
-			w.findHidden(share, v)
-			return do(share, v)
-		})
-		if errors.Is(err, seal.ErrNoIdentity) { // do not retry: the next attempt would use the same keys
-			err = fail.As(fail.ErrUsage, err)
-		}
+		summary, err := cronjobs.Step(run, "store "+v.name, func() (string, error) { return w.inStore(share, v, do) })
 		late := share.Err() != nil
 		cancel()
 
@@ -165,6 +158,34 @@ func (w *Worker) forEachStore(ctx context.Context, do func(context.Context, *ope
 
 	return strings.Join(done, "; "), errors.Join(failed...)
 }
+
+// storeFunc does the work of a job in one store.
+type storeFunc func(context.Context, *openedStore) (summary string, err error)
+
+// inStore calls do with fresh listings of the store.
+func (w *Worker) inStore(ctx context.Context, v *openedStore, do storeFunc) (summary string, err error) {
+	defer fail.Recover(w.Log, &err)
+
+	v.Store = v.uncached
+	v.cache.listings.invalidate(w.Now()) // make findHidden use a fresh listing
+	defer func() { v.cache.listings.invalidate(w.Now()) }()
+
+	w.findHidden(ctx, v)
+	summary, err = do(ctx, v)
+	if errors.Is(err, seal.ErrNoIdentity) { // do not retry: the next attempt would use the same keys
+		err = fail.As(fail.ErrUsage, err)
+	}
+	return summary, err
+}
+
+// conclude stores a report like [snapshot.Catalog.Conclude], unless an earlier attempt of the run has stored it.
+func (v *openedStore) conclude(ctx context.Context, run cronjobs.Run, b *snapshot.Backup, r snapshot.Report) error {
+	_, err := cronjobs.Step(run, v.step("report", b.ID), func() (struct{}, error) { return struct{}{}, v.Conclude(ctx, b, r) })
+	return err
+}
+
+// step returns the name of a [cronjobs.Step] that does something with an item of this store.
+func (v *openedStore) step(action, item string) string { return action + " " + item + " in " + v.name }
 
 // shareTime returns a context that expires after 1/n of the time left in ctx.
 func (w *Worker) shareTime(ctx context.Context, n int) (context.Context, context.CancelFunc) {

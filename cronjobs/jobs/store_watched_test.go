@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -135,7 +136,7 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 		defer cancel()
 		began, tries := time.Now(), 0
-		summary, err := w.worker().forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+		summary, err := w.worker().forEachStore(ctx, cronjobs.Run{}, func(ctx context.Context, v *openedStore) (string, error) {
 			tries++
 			var data []byte
 			r, err := v.Store.Open(ctx, "key")
