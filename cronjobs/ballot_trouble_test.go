@@ -2,6 +2,7 @@ package cronjobs
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ func TestFleetShowsTroubleOfTheElection(t *testing.T) {
 			t.Errorf("at first: %+v", got)
 		}
 		for i := range status.MaxTroubles {
-			n.clusters[0].addTrouble("verify", numbered(i))
+			n.clusters[0].addTrouble(fmt.Sprint("activity ", i), numbered(i))
 		}
 		b.fails(fail.WithHint(errors.New("another instance has the name a"), "give each of them a name"))
 		began := time.Now()
@@ -40,7 +41,7 @@ func TestFleetShowsTroubleOfTheElection(t *testing.T) {
 		if len(got) != status.MaxTroubles {
 			w.t.Fatalf("got %d troubles in the end, want %d: %+v", len(got), status.MaxTroubles, got)
 		}
-		expect.Equal(t, "subject of the first trouble", got[0].What, "verify")
+		expect.Equal(t, "subject of the first trouble", got[0].What, "activity 19")
 		expect.Equal(t, "error of the last trouble", got[len(got)-1].Err, numbered(0).Error())
 		n.stop()
 	})

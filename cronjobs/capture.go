@@ -122,7 +122,7 @@ func (c *cluster) updateCapture(state *captureState, complete time.Time, err, da
 	c.mu.Unlock()
 
 	if err != nil {
-		c.addTrouble("capture", fmt.Errorf("store %s: %w", before.Store, err))
+		c.addTrouble("capture into "+before.Store, err)
 	}
 
 	hasBegun := before.Complete.IsZero() && !complete.IsZero()

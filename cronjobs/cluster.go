@@ -374,7 +374,7 @@ func (c *cluster) inherit(old *cluster) {
 	for _, j := range c.jobs {
 		if before := old.job(j.Name); before != nil {
 			j.last = before.last
-			j.failingSince = before.failingSince
+			j.resultSince = before.resultSince
 			j.unsaved = before.unsaved
 			j.failure = before.failure
 			j.notifiedSlot = before.notifiedSlot

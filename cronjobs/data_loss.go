@@ -40,7 +40,7 @@ func (c *cluster) notifyDataLoss() {
 		hint := c.remedies().Lost()
 		c.log.Error("the cluster has lost its data", "members", lost.Members, "revision", lost.Revision,
 			"backup", lost.Backup, "store", lost.Store, "had", lost.Had, "hint", hint)
-		c.addTrouble("emergency", errors.New(lost.String()))
+		c.addTrouble("data loss", errors.New(lost.String()))
 		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Data, Text: c.config.Name + ": " + lost.String(), Hint: hint})
 	}
 }

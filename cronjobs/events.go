@@ -23,21 +23,28 @@ func isSameError(a, b string) bool {
 	return a == b || slices.Equal(words(a), words(b))
 }
 
-// addTrouble adds an error to the list on the status page. A repeated error is listed once, with its latest time.
+// addTrouble adds an error to the list on the status page. It replaces the earlier error of the same activity, because the errors of
+// one fault differ in request ids and file names.
 func (c *cluster) addTrouble(what string, err error) {
 	t := status.Trouble{Time: c.o.Now(), What: what, Err: err.Error(), Hint: fail.Hint(err)}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	newest := []status.Trouble{t}
+	var others []status.Trouble
 	for _, old := range c.troubles {
-		if (old.What != t.What || !isSameError(old.Err, t.Err)) && len(newest) < status.MaxTroubles {
-			newest = append(newest, old)
+		if old.What != what {
+			others = append(others, old)
+			continue
 		}
+		t.Earlier = old.Earlier + 1
+		t.First = cmp.Or(old.First, old.Time)
 	}
-	c.troubles = newest
+	c.troubles = append([]status.Trouble{t}, others[:min(len(others), status.MaxTroubles-1)]...)
 }
+
+// historyOf names the reading and writing of a job's records, for [status.Trouble].
+func historyOf(j *job) string { return "history of " + string(j.Name) }
 
 // reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or forgotten.
 //

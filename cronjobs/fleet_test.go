@@ -186,21 +186,36 @@ func TestFleetIsACopy(t *testing.T) {
 	})
 }
 
-// Each of the last errors is kept once, the newest first.
+// Each activity is listed once, with its latest error. The newest comes first.
 func TestRecentErrorsAreListedOnceNewestFirst(t *testing.T) {
 	tell(t, "2026-03-10T08:59:30Z", func(w *world) {
 		n := w.node("a", named("c"))
 		c := n.clusters[0]
 		for i := range 50 {
-			c.addTrouble("prune", numbered(i/2))
+			c.addTrouble(fmt.Sprint("activity ", i/2), numbered(i))
 			time.Sleep(time.Second)
 		}
-		c.addTrouble("prune", numbered(20))
+		c.addTrouble("activity 20", numbered(50))
 		got := n.of("c").Troubles
 		if len(got) != status.MaxTroubles {
 			w.t.Fatalf("got %d troubles, want %d: %+v", len(got), status.MaxTroubles, got)
 		}
-		expect.Equal(t, "newest errors", []string{got[0].Err, got[1].Err, got[2].Err}, []string{"error e20", "error e24", "error e23"})
+		expect.Equal(t, "newest errors", []string{got[0].Err, got[1].Err, got[2].Err}, []string{"error e50", "error e49", "error e47"})
+		expect.Equal(t, "earlier errors of the newest", got[0].Earlier, 2)
+		expect.Equal(t, "time of its first error", got[0].First.UTC().Format(time.TimeOnly), "09:00:10")
+	})
+}
+
+func TestHealthFailsSinceItsFirstFailedRun(t *testing.T) {
+	tell(t, "2026-03-10T08:59:30Z", func(w *world) {
+		w.do = failsBetween("09:02:00", "09:10:00")
+		n := w.start("a", named("c", w.job(jobname.Health, "* * * * *")))
+		defer n.stop()
+
+		for _, at := range [][2]string{{"09:01:50", "09:00:00"}, {"09:05:40", "09:02:00"}, {"09:20:10", "09:10:00"}} {
+			w.until(at[0])
+			expect.Equal(t, "start of the result at "+at[0], n.of("c").Jobs[0].ResultSince.Format(time.TimeOnly), at[1])
+		}
 	})
 }
 

@@ -20,7 +20,7 @@ type job struct {
 	jitter time.Duration
 
 	last         *status.Record  // the newest known run; the Record is replaced, never modified
-	failingSince time.Time       // when the job began to fail, as far as is known; zero if it is not failing
+	resultSince time.Time // when the job began to pass or to fail, as far as is known
 	unsaved      []unsavedRecord // records that no store has accepted, oldest first
 	readAt       time.Time       // when the records were last read
 
@@ -122,6 +122,9 @@ func (j *job) mergeRecords(last, found *status.Record) {
 	j.recount(last, found, runs)
 	if newest != nil && replaces(newest, j.last) {
 		j.setLast(newest)
+		if newest.Passed { // this instance may have missed a failure in between
+			j.resultSince = newest.Started
+		}
 	}
 }
 
@@ -183,17 +186,13 @@ func (j *job) tick(now time.Time) {
 
 // setLast makes r the job's last run. The cluster's mu must be held.
 func (j *job) setLast(r *status.Record) {
-	j.last = r
+	if j.last == nil || j.last.Passed != r.Passed {
+		j.resultSince = r.Started
+	}
 	if r.Passed && j.failure != nil && !r.Finished.Before(j.failure.Last) {
 		j.failure = nil
 	}
-
-	switch {
-	case r.Passed:
-		j.failingSince = time.Time{}
-	case j.failingSince.IsZero():
-		j.failingSince = r.Started
-	}
+	j.last = r
 }
 
 // readLast reads the last record of a job from the stores, and merges it into j.

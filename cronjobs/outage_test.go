@@ -66,8 +66,8 @@ func TestOutage(t *testing.T) {
 		expect.Equal(t, "emergency backup", s.Emergency.Backup, "e1")
 		expect.Equal(t, "saved member", s.Emergency.Member, "m1")
 		expect.Equal(t, "start of the emergency", s.Emergency.Since.UTC().Format(time.TimeOnly), "09:00:00")
-		if len(s.Troubles) != 2 {
-			w.t.Fatalf("got %d troubles, want 2: %+v", len(s.Troubles), s.Troubles)
+		if len(s.Troubles) != 1 {
+			w.t.Fatalf("got %d troubles, want 1: %+v", len(s.Troubles), s.Troubles)
 		}
 		expect.Equal(t, "error of the first trouble", s.Troubles[0].Err, "quorum is lost; m1 was backed up as e1")
 		expect.Equal(t, "subject of the first trouble", s.Troubles[0].What, "emergency")

@@ -138,7 +138,9 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 	defer c.mu.Unlock()
 
 	before = j.last
-	failing = j.failingSince
+	if before != nil && !before.Passed {
+		failing = j.resultSince
+	}
 	r.Missed = min(r.Missed+unreportedMisses(before), MaxMissed)
 	if before != nil && !r.Passed {
 		r.LastSuccess = before.LastSuccess
@@ -235,10 +237,10 @@ func (o *openCluster) flushRecords(ctx context.Context, j *job) error {
 		switch {
 		case errors.Is(err, ErrRecorded) && !u.wasAttempted:
 			c.log.Error("another instance also ran this scheduled job", "job", j.Name, "slot", u.record.Slot)
-			c.addTrouble(string(j.Name), fmt.Errorf("the job scheduled for %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
+			c.addTrouble(historyOf(j), fmt.Errorf("the job scheduled for %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
 		case errors.Is(err, ErrRecorded): // an earlier write succeeded, but its response was lost
 		case err != nil:
-			c.addTrouble(string(j.Name), fmt.Errorf("write the record: %w", err))
+			c.addTrouble(historyOf(j), fmt.Errorf("write the record: %w", err))
 			return err
 		}
 

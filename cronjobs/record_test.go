@@ -295,7 +295,7 @@ func TestSlotRunTwice(t *testing.T) {
 		}
 		w.until("10:30:00")
 		n.stop()
-		if got := n.of("c").Troubles; len(got) != 2 || !strings.HasPrefix(got[0].Err,
+		if got := n.of("c").Troubles; len(got) != 1 || !strings.HasPrefix(got[0].Err,
 			"the job scheduled for 2026-03-10T10:00:00Z was run twice: ") {
 			t.Errorf("run twice: %+v", got)
 		}

@@ -207,7 +207,7 @@ func (h *historySync) load(ctx context.Context) {
 		h.lastErr = err.Error()
 		c.log.Error("cannot read the job history", "job", h.job.Name, "error", err)
 	}
-	c.addTrouble(string(h.job.Name), err)
+	c.addTrouble(historyOf(h.job), err)
 
 	h.next = c.o.Now().Add(h.pause)
 	h.pause = min(2*h.pause, maxPause)

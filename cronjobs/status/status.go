@@ -46,7 +46,7 @@ type Cluster struct {
 	Offline  bool // no etcd endpoints are configured, so the members are unknown
 	Jobs     []Job
 	Captures []Capture // one entry for each store that receives the change log
-	Troubles []Trouble // recent errors, newest first, at most [MaxTroubles]
+	Troubles []Trouble // one for each activity that has failed, newest first, at most [MaxTroubles]
 
 	Emergency *Emergency
 
@@ -302,6 +302,9 @@ type Job struct {
 	Attempt int
 	Last    *Record
 
+	// ResultSince is when the job began to pass or to fail, as Last does. It is zero if that is unknown.
+	ResultSince time.Time
+
 	// Rescheduled is true if the schedule has changed and the job is waiting for its first run on the new schedule.
 	Rescheduled bool
 }
@@ -321,13 +324,16 @@ const (
 // Kinds lists all kinds of failure. Readers of a [Record] treat an unknown kind as [KindOther].
 var Kinds = []string{KindUsage, KindVerification, KindChanges, KindUnsafe, KindStore, KindDeadline, KindPutOff, KindOther}
 
-// Trouble is a recent error that the status page shows.
+// Trouble is the latest error of an activity, which the status page shows.
 type Trouble struct {
 	Time time.Time
 
-	// What names the activity that failed. It is the name of a job, or one of "capture", "election", "emergency",
-	// "configuration", "cluster" and "observation".
+	// What names the activity that failed, such as "prune", "history of prune", "capture into s3" or "election".
 	What string
+
+	// Earlier counts the earlier errors of the activity. First is the time of the oldest, or zero if Earlier is 0.
+	Earlier int
+	First   time.Time
 
 	Err  string
 	Hint string
