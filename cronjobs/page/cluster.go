@@ -74,6 +74,7 @@ type jobRow struct {
 	Lasting              bool // the job records only changes of its result, so Last may not be the last run
 	Due                  bool // the job is waiting for its turn
 	Next, Running, Ended moment
+	Since                moment // when the job began to pass or to fail
 	Took                 string
 }
 
@@ -85,7 +86,7 @@ type certificate struct {
 
 type trouble struct {
 	status.Trouble
-	Time moment
+	Time, First moment
 }
 
 func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
@@ -120,6 +121,7 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		}
 		if j.Last != nil {
 			row.Ended = moment{j.Last.Finished, now}
+			row.Since = moment{cmp.Or(j.ResultSince, j.Last.Finished), now}
 			row.Took = formatDuration(j.Last.Finished.Sub(j.Last.Started))
 		}
 		p.JobRows = append(p.JobRows, row)
@@ -129,7 +131,7 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		p.Certificates = append(p.Certificates, certificate{cert.Name, cert.Level(now), moment{cert.Expires, now}})
 	}
 	for _, t := range c.Troubles {
-		p.Troubles = append(p.Troubles, trouble{t, moment{t.Time, now}})
+		p.Troubles = append(p.Troubles, trouble{t, moment{t.Time, now}, moment{t.First, now}})
 	}
 
 	v.Cluster = p

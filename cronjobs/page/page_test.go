@@ -195,6 +195,17 @@ func TestErrorsAndCertificates(t *testing.T) {
 	}
 }
 
+func TestALastingFaultShowsWhenItBegan(t *testing.T) {
+	c := statustest.Healthy("production")
+	c.Jobs[6].Last.Passed, c.Jobs[6].ResultSince = false, statustest.Now.Add(-5*time.Minute)
+	c.Troubles = []status.Trouble{{Time: statustest.Now, What: "health", Err: "m1 is down", Earlier: 14, First: c.Jobs[6].ResultSince}}
+
+	d := get(t, statustest.Fleet(c), "/")
+
+	expect.Contains(t, d.table("Jobs, their last and their next run")[6]["Last run"], "failed for 5 minutes")
+	expect.Contains(t, text(d.region("Last errors")), "health, and 14 more since 2026-07-31 14:18 m1 is down")
+}
+
 func TestRejectedConfiguration(t *testing.T) {
 	f := statustest.Fleet(statustest.Many(3)...)
 	f.Config.Err = "/etc/etcdha/config.yaml:7: unknown key"
