@@ -132,7 +132,7 @@ func (v view) problems(inOutage bool) (all []problem) {
 	}
 
 	for _, c := range v.Coverages(v.now) {
-		if c.Behind || v.isLasting(v.CaptureFailure(c.Store)) {
+		if c.Behind || v.keepsFailing(c) {
 			return append(all, v.captureProblem(c))
 		}
 	}
@@ -328,31 +328,6 @@ func (v view) isSymptom(job *status.Job, inDanger bool) bool {
 		return v.KeyErr != "" || v.Disproves(job)
 	}
 	return v.Disproves(job)
-}
-
-func (v view) captureProblem(c status.Coverage) problem {
-	p := problem{delay: stallLimit, isSymptom: v.isDown() || v.hasNoStore(), Event: notify.Event{
-		Kind: notify.Failure, Subject: notify.Capture, Since: c.Complete,
-		Error: c.Err,
-		Hint:  strings.TrimSpace(c.Hint + "\nto test the store and the members, run on " + v.instance + ": etcdha daemon check"),
-		Text:  fmt.Sprintf("%s: daemon %s has captured no changes to store %s", v.Name, v.instance, c.Store),
-	}}
-
-	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {
-		p.Text += " for " + status.Age(stopped)
-		p.delay = settleDelay
-	}
-	if v.isLasting(v.CaptureFailure(c.Store)) {
-		p.delay = 0
-	}
-	if c.Err != "" {
-		p.Text += ": " + firstLine(c.Err)
-	}
-
-	if slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.Name == c.Store && s.Err != "" }) {
-		p.reason = reasonStore
-	}
-	return p
 }
 
 // recoveryText returns the recovery message for an alert whose problem this instance does not see. isKnown is false if this instance
