@@ -81,11 +81,11 @@ type activity struct {
 	activeSince time.Time // when this instance last became active
 	inactivity  inactivity
 
-	jobs            []*job                     // in the order of the configuration
-	runningAttempts int                        // number of running job attempts, except those of frequent read-only jobs
-	runningSaves    int                        // number of running attempts to take a backup
+	jobs            []*job                   // in the order of the configuration
+	runningAttempts int                      // number of running job attempts, except those of frequent read-only jobs
+	runningSaves    int                      // number of running attempts to take a backup
 	captures        map[string]*captureState // by store name; empty unless this instance is active
-	published publication
+	published       publication
 }
 
 // observations holds the last observed state of a cluster and its stores.

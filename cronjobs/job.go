@@ -19,10 +19,10 @@ type job struct {
 	config.Job
 	jitter time.Duration
 
-	last         *status.Record  // the newest known run; the Record is replaced, never modified
-	resultSince time.Time // when the job began to pass or to fail, as far as is known
-	unsaved      []unsavedRecord // records that no store has accepted, oldest first
-	readAt       time.Time       // when the records were last read
+	last        *status.Record  // the newest known run; the Record is replaced, never modified
+	resultSince time.Time       // when the job began to pass or to fail, as far as is known
+	unsaved     []unsavedRecord // records that no store has accepted, oldest first
+	readAt      time.Time       // when the records were last read
 
 	// failure describes this instance's failed attempts since the job last passed, or is nil. It is replaced, never modified.
 	failure *status.Failure

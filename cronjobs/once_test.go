@@ -399,7 +399,7 @@ func TestOnceBesideADaemon(t *testing.T) {
 	})
 }
 
-// An interrupted run says so, and leaves no record.
+// An interrupted run says so, and is recorded as failed.
 func TestOnceInterrupted(t *testing.T) {
 	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
 		w.do = takes(time.Hour)
@@ -407,7 +407,7 @@ func TestOnceInterrupted(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		_, err := n.Once(ctx, "c", jobname.Verify)
-		if !errors.Is(err, errInterrupted) || len(w.kept) != 0 {
+		if !errors.Is(err, errInterrupted) || len(w.kept) != 1 {
 			t.Errorf("Once: %v, records %q", err, w.records(jobname.Verify))
 		}
 	})

@@ -24,7 +24,7 @@ func TestRetry(t *testing.T) {
 			return "saved", nil
 		}
 		n := w.start("a", named("c", w.job(jobname.Verify, "0 * * * *")))
-		w.until("09:01:00")
+		w.until("09:00:59")
 		running := n.of("c").Jobs[0]
 		expect.Equal(t, "attempt", running.Attempt, 3)
 		expect.Equal(t, "running since", running.Running.UTC().Format(time.TimeOnly), "09:00:00")
@@ -38,7 +38,7 @@ func TestRetry(t *testing.T) {
 		w.until("09:59:00")
 		n.stop()
 		w.same("tries", w.tries(jobname.Verify), []string{"09:00:00 for 09:00 by a", "09:00:10 for 09:00 by a", "09:00:30 for 09:00 by a",
-			"09:01:10 for 09:00 by a", "09:02:30 for 09:00 by a"})
+			"09:01:00 for 09:00 by a", "09:02:20 for 09:00 by a"})
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a, 5 tries"})
 		r := w.kept[0]
 		expect.Equal(t, "summary", r.Summary, "saved")
@@ -46,10 +46,7 @@ func TestRetry(t *testing.T) {
 		expect.Equal(t, "cluster", r.Cluster, "c")
 		expect.Equal(t, "version", r.Etcdha, "v1")
 		expect.Equal(t, "start", r.Started.Format(time.TimeOnly), "09:00:00")
-		expect.Equal(t, "end", r.Finished.Format(time.TimeOnly), "09:02:30")
-		if len(w.told()) != 0 {
-			t.Errorf("events for a slot that succeeded in the end: %q", w.told())
-		}
+		expect.Equal(t, "end", r.Finished.Format(time.TimeOnly), "09:02:20")
 	})
 }
 

@@ -159,7 +159,7 @@ func TestVerifyResumes(t *testing.T) {
 		return worker.verifyFully(ctx, v, b)
 	}}
 
-	e.examineAll(ctx, w.backups("local"))
+	e.examineAll(ctx, cronjobs.Run{}, w.backups("local"))
 	if e.done != 1 || looked != 2 {
 		t.Fatalf("%d done of %d", e.done, looked)
 	}
@@ -186,7 +186,7 @@ func TestBackupPrunedDuringVerificationIsNotDamaged(t *testing.T) {
 		}
 		return v.VerifyStored(t.Context(), b, w.now)
 	}}
-	e.examineAll(t.Context(), w.backups("local")[:1])
+	e.examineAll(t.Context(), cronjobs.Run{}, w.backups("local")[:1])
 	if err := e.err(); err != nil || e.done != 0 {
 		t.Errorf("%d done, %v", e.done, err)
 	}

@@ -243,6 +243,15 @@ func TestLastSuccessFromRecord(t *testing.T) {
 	w.want("job_last_failure_timestamp_seconds", `{cluster="a",job_name="snapshot",kind="other"} 1.77236298e+09`)
 }
 
+func TestFailedAttemptsCountAsAFailureAfterAMinute(t *testing.T) {
+	w := newWorld(t, healthy("a"))
+	w.of().Failures = []status.Failure{{Job: jobname.Snapshot, First: ago(time.Second), Last: ago(0), Kind: status.KindStore}}
+	w.want("job_last_failure_timestamp_seconds")
+
+	w.of().Failures[0].First = ago(status.AlertAfter)
+	w.want("job_last_failure_timestamp_seconds", `{cluster="a",job_name="snapshot",kind="store"} 1.7723664e+09`)
+}
+
 func TestWebhooksAreCounted(t *testing.T) {
 	w := newWorld(t)
 	w.want("notifications_total")
