@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/hidden"
@@ -74,6 +75,14 @@ func (l listed) verified() string {
 		return toTheMinute(l.Finished)
 	}
 	return formatReport(v)
+}
+
+// encrypted returns the column ENCRYPTED: "no", or the number of keys that can decrypt the backup.
+func (l listed) encrypted() string {
+	if l.Encryption == nil {
+		return "no"
+	}
+	return text.Count(len(l.Encryption.Recipients), "key")
 }
 
 // unreadable is an entry whose manifest cannot be read or lacks a valid signature.
@@ -190,7 +199,7 @@ func printList(w io.Writer, rows []listed) error {
 			console.Printf(tab, "%s/%s: %s\n", r.Cluster.Name, r.Cluster.Lineage, strings.Join(membersOf(rows, r.Cluster.Lineage), ", "))
 		}
 		if begins {
-			fmt.Fprintln(tab, "ID\tREVISION\tKEYS\tDB\tSTORED\tLIVE\tVERIFIED\tREHEARSED")
+			fmt.Fprintln(tab, "ID\tREVISION\tKEYS\tDB\tSTORED\tENCRYPTED\tLIVE\tVERIFIED\tREHEARSED")
 		}
 
 		id := r.ID
@@ -208,7 +217,7 @@ func printList(w io.Writer, rows []listed) error {
 		}
 
 		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size),
-			r.HashKV.Live, r.verified(), formatReport(r.Rehearsal))
+			r.encrypted(), r.HashKV.Live, r.verified(), formatReport(r.Rehearsal))
 	}
 	return tab.Flush()
 }
