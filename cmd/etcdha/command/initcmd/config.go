@@ -51,6 +51,7 @@ type settings struct {
 	URL            string
 	Remote, Locked bool
 	Secrets        map[string]string // paths of the store's credential files, by setting name
+	secretPrefix   string            // keeps the names of these files apart from those of other stores
 
 	NodeKey, NodeRecipient, RecoveryRecipient string
 	SignKey, VerifyKey                        string

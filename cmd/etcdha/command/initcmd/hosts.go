@@ -127,7 +127,16 @@ func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bu
 	stop()
 
 	console.PrintIndented(s.out, "", printed)
+	if err == nil && !s.hasUnguardedHost {
+		report, _ := provision.Look.On(ctx, h, "") // after an error, etcdha status still reports a missing guard
+		s.hasUnguardedHost = report.Etcd.NeedsGuard
+	}
 	return err
+}
+
+// Run implements [provision.Runner].
+func (h otherHost) Run(ctx context.Context, r remote.Request) (string, error) {
+	return h.machine.Run(ctx, r, nil)
 }
 
 // printInstallation prints the daemon's configuration and secrets, so that they can be copied to another host. It

@@ -29,6 +29,7 @@ type initOptions struct {
 	config, recoveryKey string
 	webhook, template   string
 	pingURL             string
+	addedStore          string
 	print               string
 	step                string
 	hosts               cli.StringSlice
@@ -58,6 +59,7 @@ func Command() *cli.Command {
 		Usage: "set up scheduled, encrypted and rehearsed backups of the cluster on this host",
 		UsageText: `etcdha init --store s3://backups/etcd
 etcdha init --hosts cp2,cp3
+etcdha init --add-store /mnt/nfs/etcd
 etcdha init --store s3://backups/etcd --print policy`,
 		Description: `The command finds etcd, checks the store, creates the keys, and writes a configuration. Then
 it takes a backup and rehearses it, using the systemd service's settings. Store credentials
@@ -106,6 +108,12 @@ them and on this host. After you change the configuration, run init with --hosts
 				Action:      cmdline.OneOf("print", printValues, printPolicy),
 				Usage:       "`DOCUMENT` to print instead of installing the service: values (Helm values) or policy (only the IAM policy)",
 			},
+			&cli.StringFlag{
+				Name:        "add-store",
+				Destination: &o.addedStore,
+				Action:      cmdline.NotEmpty("add-store"),
+				Usage:       "`URL` or directory of a further store, to add to the existing configuration",
+			},
 			o.store.VerifyKeyFlag(),
 			&cli.StringSliceFlag{
 				Name:        "hosts",
@@ -132,6 +140,8 @@ type setup struct {
 	out       io.Writer // human-readable output
 	installer *hostservice.Installer
 	isQuiet   bool // see [hostservice.Bundle.IsQuiet]
+
+	hasUnguardedHost bool // the etcd on one of the hosts in --hosts needs the guard
 }
 
 func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error) {
@@ -173,6 +183,9 @@ func (s *setup) run(ctx context.Context) error {
 		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	case s.print == printPolicy:
 		return s.printPolicy(exists)
+	case s.addedStore != "" && (!exists || s.IsTyped("store")):
+		return fail.WithHint(fail.Usagef("--add-store needs an existing configuration, and cannot be combined with --store"),
+			"first run etcdha init --store URL, and then etcdha init --add-store URL")
 	case exists:
 		err = s.keepConfig(ctx)
 	default:
@@ -224,7 +237,11 @@ func (s *setup) keepConfig(ctx context.Context) error {
 		}
 	}
 
-	s.ok("configuration", "%s already exists and was not changed", s.config)
+	if s.addedStore == "" {
+		s.ok("configuration", "%s already exists and was not changed", s.config)
+	} else if err := s.addStore(ctx, f); err != nil {
+		return err
+	}
 
 	for _, dir := range option.StoreDirs(f) {
 		if err := s.previewTakeover(dir); err != nil {

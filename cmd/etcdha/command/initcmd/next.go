@@ -56,18 +56,19 @@ func (s *setup) printReminders(f *config.File) {
 	}
 }
 
+// printNext prints the remaining steps. If the guard is missing, its line comes last.
 func (s *setup) printNext(ctx context.Context, f *config.File) error {
-	isUnguarded := needsGuard()
-	if isUnguarded && !s.wantsService() {
-		console.Printf(s.out, "\nTo guard etcd against an empty disk, install etcdha on each node, and run there in turn:\n      %s\n",
-			guardMember)
-	}
+	isUnguarded := s.hasUnguardedHost || needsGuard()
 
 	switch {
 	case s.print == printValues:
-		return s.printValues(f)
+		if err := s.printValues(f); err != nil {
+			return err
+		}
+		s.printLaterGuard(isUnguarded)
 	case !s.wantsService():
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
+		s.printLaterGuard(isUnguarded)
 	case len(s.namedHosts()) > 0:
 		s.printLastSteps(isUnguarded)
 	case len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // without etcd, several daemons could not hold an election
@@ -95,22 +96,27 @@ func (s *setup) printStart(others []string, isRunningLocally, isUnguarded bool) 
 	if len(others) > 0 {
 		purpose += " and set up the other nodes over ssh"
 	}
-	if isUnguarded {
-		purpose += " (the guard comes after that)"
-	}
 
 	hosts := cmp.Or(strings.Join(others, ","), "localhost")
 	console.PrintThen(s.out, purpose+":", "etcdha init --hosts "+text.Quote(hosts))
+	s.printLaterGuard(isUnguarded)
 }
 
-// printLastSteps prints what the user should do after "init --hosts". The steps include "etcdha member guard". That command
-// comes only now, because it needs etcdha to be installed on every node.
+// printLaterGuard prints the guard as the step after the next one.
+func (s *setup) printLaterGuard(isUnguarded bool) {
+	if isUnguarded {
+		console.Printf(s.out, "\nThen guard etcd against an empty disk. With etcdha installed, run on each node in turn:\n      %s\n",
+			guardMember)
+	}
+}
+
+// printLastSteps prints what the user should do after "init --hosts". The guard is the next step only now, because it needs etcdha to be
+// installed on every node.
 func (s *setup) printLastSteps(isUnguarded bool) {
 	if !isUnguarded {
 		console.PrintNext(s.out, "etcdha status")
 		return
 	}
 
-	console.PrintThen(s.out, "To guard etcd against an empty disk, run on each node in turn:", guardMember)
-	console.Printf(s.out, "\nThen check the result:\n      etcdha status\n")
+	console.PrintThen(s.out, "For etcdha status to say safe, guard etcd against an empty disk. Run on each node in turn:", guardMember)
 }

@@ -2,6 +2,7 @@ package initcmd
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,8 +20,9 @@ func TestInitLeadsToTheStepsOfTheTutorial(t *testing.T) {
 	s.printReminders(new(config.File))
 	s.printStart([]string{"cp2", "cp3"}, false, true)
 	s.printLastSteps(true)
+	s.printLastSteps(false)
 
-	steps := command.FindAllString(screen.String(), -1)
+	steps := slices.Compact(command.FindAllString(screen.String(), -1))
 	equal(t, "steps", steps, []string{"etcdha init --hosts cp2,cp3", guardMember, "etcdha status"})
 	equal(t, "steps of the tutorial", tutorial, steps)
 	expect.Contains(t, screen.String(), "  warn  guard           is missing")
@@ -31,11 +33,11 @@ func TestInitOnOneNodeLeadsToTheStepsOfTheGuides(t *testing.T) {
 	steps := func(isUp bool) []string {
 		var screen strings.Builder
 		(&setup{out: &screen}).printStart(nil, isUp, true)
-		return regexp.MustCompile(`etcdha .*`).FindAllString(screen.String(), -1)
+		return regexp.MustCompile(`(?m)etcdha (init|member|status$).*`).FindAllString(screen.String(), -1)
 	}
 
-	equal(t, "before the service runs", steps(false), []string{start})
-	equal(t, "once it runs", steps(true), []string{guardMember, "etcdha status"})
+	equal(t, "before the service runs", steps(false), []string{start, guardMember})
+	equal(t, "once it runs", steps(true), []string{guardMember})
 
 	for _, page := range []string{"tutorial.md", "other-tools.md"} {
 		expect.Contains(t, read(t, "../../../../docs/"+page), start)

@@ -132,6 +132,10 @@ func (s *setup) previewName(ctx context.Context, set *settings) error {
 // separate test of the store, which explains the problem better.
 func (s *setup) checkName(ctx context.Context, set *settings, store storage.Store) error {
 	catalog := &snapshot.Catalog{Store: store, Cluster: set.Name, Now: cmdline.Now}
+	if s.addedStore != "" {
+		return s.checkUnused(ctx, catalog)
+	}
+
 	listed, err := catalog.Index(ctx)
 	if err != nil && s.hasKeyFile() {
 		return err
@@ -170,7 +174,7 @@ func (set *settings) addCredentials(c storage.Credentials) {
 		case secret.File:
 			set.Secrets[secret.Name] = value
 		default:
-			set.Secrets[secret.Name+"File"] = set.addSecret(secret.Name, value)
+			set.Secrets[secret.Name+"File"] = set.addSecret(set.secretPrefix+secret.Name, value)
 		}
 	}
 }
