@@ -56,6 +56,7 @@ type lockValue struct {
 	Backup    string `json:"backup,omitempty"`
 	Level     int    `json:"level,omitempty"`
 	Failures  string `json:"failures,omitempty"`
+	Unguarded uint64 `json:"unguarded,omitempty"`
 	Intent    intent `json:"intent,omitzero"`
 }
 
@@ -66,6 +67,7 @@ func (v lockValue) updated(o LockOptions) lockValue {
 	v.Backup = o.Backup
 	v.Level = o.Level
 	v.Failures = o.Failures
+	v.Unguarded = o.Unguarded
 	return v
 }
 
@@ -107,8 +109,12 @@ type LockOptions struct {
 	// Failures describes the holder's work that currently fails, or is "". It is published in the lock's value.
 	Failures string
 
+	// Unguarded is the id of the member on the holder's host if it would bootstrap a new cluster on an empty disk, or 0. It is
+	// published in the lock's value.
+	Unguarded uint64
+
 	// Current returns the options as they are now. If it is not nil, the lock calls it after each renewal, and publishes
-	// changes of Keys, Rejection, Backup, Level and Failures.
+	// changes of Keys, Rejection, Backup, Level, Failures and Unguarded.
 	Current func() LockOptions
 
 	// PlannedUntil applies to the lock at [RunningKey]. Until this time, disruptions that the lock's holder causes are

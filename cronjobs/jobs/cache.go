@@ -189,6 +189,9 @@ func (v *cache) update(found []*cachedBackup, interrupted error, s status.Store)
 		if k.err != nil {
 			failed = append(failed, k.err)
 		}
+		if k.refused != nil {
+			s.Refused = append(s.Refused, *k.refused)
+		}
 	}
 
 	allFailed := len(failed) > 0 && len(failed) == len(found)

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"errors"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
@@ -16,7 +17,6 @@ type cachedBackup struct {
 	member        string // id of the member that was backed up, in hex
 	cluster       string // etcd's cluster id, in hex
 	history       snapshot.Period
-	matchesConfig bool
 	manifest      *snapshot.Backup  // nil if the backup was never readable
 	objects       snapshot.Manifest // holds only the names and sizes of the backup's objects
 	isComplete    bool              // whether the listing contained all of the backup's objects
@@ -24,6 +24,8 @@ type cachedBackup struct {
 	records int    // number of reports, holds and releases when the backup was read
 	newest  string // key of the last report, hold or release
 	err     error  // why the backup could not be read completely
+
+	refused *status.Backup // see [status.Store.Refused]; nil for all other backups
 }
 
 // needsRead reports whether a backup has to be read. Objects are never overwritten, so a backup changes only if it gets
@@ -45,21 +47,25 @@ func (w *Worker) readBackup(ctx context.Context, c *openedStore, l snapshot.List
 	}
 	k = &cachedBackup{id: l.ID, lineage: l.Lineage, records: l.Records, newest: l.Newest,
 		Backup: before.Backup, member: before.member, cluster: before.cluster, history: before.history,
-		matchesConfig: before.matchesConfig, manifest: before.manifest}
+		manifest: before.manifest}
 	defer fail.Recover(w.Log, &k.err)
 
 	b, err := c.Read(ctx, l)
 	if err != nil {
 		k.err = err
+		k.refused = before.refused
+		if k.ID == "" && k.refused == nil && errors.Is(err, fail.ErrVerification) {
+			k.refused = w.readRefused(ctx, c, l)
+		}
 		return k
 	}
 
 	k.member = b.Member.ID
 	k.cluster = b.Cluster.ID
 	k.history = b.Period()
-	k.matchesConfig = w.matchesConfig(l, b)
 	k.manifest = b
 	k.Backup = observed.Backup(b)
+	k.Mismatch = w.mismatch(l, b)
 
 	k.Verified = before.Verified
 	k.Rehearsed = before.Rehearsed
@@ -77,4 +83,22 @@ func (w *Worker) readBackup(ctx context.Context, c *openedStore, l snapshot.List
 		k.err = observed.CheckObjects(ctx, c.Catalog, b, &k.Backup)
 	}
 	return k
+}
+
+// readRefused reads a manifest without a check of its signature, to name its writer. It returns nil if the manifest has another fault.
+func (w *Worker) readRefused(ctx context.Context, c *openedStore, l snapshot.Listing) *status.Backup {
+	if len(c.VerifyKeys) == 0 {
+		return nil
+	}
+
+	unchecked := *c.Catalog
+	unchecked.VerifyKeys = nil
+	b, err := unchecked.Read(ctx, l)
+	if err != nil {
+		return nil
+	}
+
+	refused := observed.Backup(b)
+	refused.Mismatch = max(w.mismatch(l, b), status.Unsigned)
+	return &refused
 }

@@ -114,7 +114,9 @@ func (w *Worker) observeStore(ctx context.Context, s *configuredStore) status.St
 	seen.Earlier = seen.EarlierLineages()
 	if err == nil {
 		seen.Withheld = w.readNewest(ctx, s, seen.Latest(status.Listed), all)
-		seen.Disk = w.observeStoreDisk(ctx, s)
+		disk := w.observeStoreDisk(ctx, s)
+		seen.Disk = disk.Disk
+		seen.SharesDiskWith = disk.etcdDirs
 		w.addLogSizes(ctx, s, seen.Earlier)
 	}
 
@@ -182,13 +184,14 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 	seen.Findings = observed.Findings(slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)))
 	seen.Certificates = w.certificates(o)
 	seen.Daemons, seen.Failures = observed.Daemons(ctx, client, o, w.cluster.Name)
+	seen.Unguarded = w.findUnguarded(ctx, seen.Daemons)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	return seen
 }
 
 // emptyDataDir returns the data directory of this host's member if it is known to hold no data, and otherwise "".
 func (w *Worker) emptyDataDir() string {
-	if !w.isOnHost() {
+	if !isOnHost(&w.cluster) {
 		return ""
 	}
 	return host.EmptiedDataDir(etcdflags.OfHost("/"))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -58,7 +59,7 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 			}
 			return pulse, nil
 		}}
-		if w.isOnHost() {
+		if isOnHost(&w.cluster) {
 			w.watch.Kubeconfig = host.AdminKubeconfig()
 		}
 	}
@@ -72,7 +73,7 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 	return strings.Join(names, " and ")
 }
 
-func (w *Worker) isOnHost() bool { return w.cluster.Local != "" || w.cluster.OfHost }
+func isOnHost(c *config.Cluster) bool { return c.Local != "" || c.OfHost }
 
 // readPulse searches the stores for the most recent sign that the cluster was running. It skips stores whose last read
 // failed, because they may hang.
@@ -103,7 +104,7 @@ const awaitRecovery = "wait for the recovery that is running"
 
 // unfinishedOnHost returns the unfinished operations that are recorded on this host.
 func (w *Worker) unfinishedOnHost() []unfinished.Work {
-	if !w.isOnHost() {
+	if !isOnHost(&w.cluster) {
 		return nil
 	}
 	return unfinished.OnHost(w.Now(), remote.IsLocked(w.Now()))
@@ -112,7 +113,7 @@ func (w *Worker) unfinishedOnHost() []unfinished.Work {
 // findDeparture returns a finding if this host has left its cluster. It returns nil while a command has locked the
 // host, because the command may be replacing the host's member.
 func (w *Worker) findDeparture(o *membership.Observation) []membership.Finding {
-	if !w.isOnHost() || remote.IsLocked(w.Now()) {
+	if !isOnHost(&w.cluster) || remote.IsLocked(w.Now()) {
 		return nil
 	}
 	return host.FindDeparture(etcdflags.OfHost("/"), o)

@@ -158,7 +158,7 @@ func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.R
 // ordinary returns the ordinary backups that match the configuration and are not dated in the future.
 func (w *Worker) ordinary(all []*cachedBackup) []*cachedBackup {
 	return slices.DeleteFunc(slices.Clone(all), func(k *cachedBackup) bool {
-		return k.Emergency || !k.matchesConfig || w.isFuture(k.Started)
+		return k.Emergency || k.Mismatch != status.AsConfigured || w.isFuture(k.Started)
 	})
 }
 

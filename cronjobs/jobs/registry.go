@@ -65,6 +65,8 @@ type Registry struct {
 	endpoints   *etcdclient.Endpoints
 	isConnected atomic.Bool // whether the last request succeeded
 
+	unguarded atomic.Uint64 // see [membership.LockOptions.Unguarded]
+
 	mu   sync.Mutex
 	self *election.Instance // see [election.Attendance.Self]
 }
@@ -138,7 +140,7 @@ func (r *Registry) lock(ctx context.Context, o membership.LockOptions) (election
 func (r *Registry) lockOptions(key string, member uint64) membership.LockOptions {
 	o := membership.LockOptions{
 		Key: key, TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
-		Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.config.Load().keys,
+		Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.config.Load().keys, Unguarded: r.unguarded.Load(),
 	}
 	if r.Rejection != nil {
 		o.Rejection = r.Rejection()

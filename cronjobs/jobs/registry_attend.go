@@ -24,6 +24,7 @@ func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 		return nil, err
 	}
 
+	r.readGuard(ctx)
 	current := func() membership.LockOptions { return r.lockOptions(r.prefix+"instances/"+self.Name, self.Member) }
 	o := current()
 	o.Current = current
@@ -64,6 +65,11 @@ func (r *Registry) identify(ctx context.Context) (self election.Instance, inAlar
 	return self, inAlarm, nil
 }
 
+// readGuard updates what this daemon publishes about the guard of this host's member.
+func (r *Registry) readGuard(ctx context.Context) {
+	r.unguarded.Store(readLocalGuard(ctx, r.Log, r.config.Load().cluster).unguarded())
+}
+
 // errMoved means that a daemon's registration in etcd names a member that is no longer on this host.
 var errMoved = errors.New("the registered etcd member is no longer on this host")
 
@@ -92,9 +98,10 @@ func (e *attendanceEntry) Release(ctx context.Context) error {
 
 // follow sets e.moved when the etcd member on this host is replaced, which invalidates the registration e. It checks once
 // per lease duration. While etcd has an alarm, follow leaves e valid, because etcd would refuse to write a new
-// registration.
+// registration. follow also keeps the report of the guard up to date.
 func (r *Registry) follow(ctx context.Context, e *attendanceEntry, member uint64) {
 	for timer.Sleep(ctx, r.LeaseDuration) == nil {
+		r.readGuard(ctx)
 		if self, inAlarm, err := r.identify(ctx); err == nil && self.Member != member && !inAlarm {
 			e.moved.Store(true)
 			return

@@ -15,6 +15,8 @@ type registryConfig struct {
 	local  string // endpoint of the member on this host, "" if there is none
 	keys   string // hash of the recipients; see [digestOfRecipients]
 	finder *endpoints.Finder
+
+	cluster *config.Cluster
 }
 
 func (r *Registry) configure(c config.Cluster) {
@@ -22,7 +24,7 @@ func (r *Registry) configure(c config.Cluster) {
 	if finder == nil {
 		finder = endpoints.NewFinder(&c, r.Log)
 	}
-	r.config.Store(&registryConfig{etcd: connection(c), local: c.Local, keys: digestOfRecipients(c.Encryption), finder: finder})
+	r.config.Store(&registryConfig{etcd: connection(c), local: c.Local, keys: digestOfRecipients(c.Encryption), finder: finder, cluster: &c})
 }
 
 // Reconfigure makes the registry use a changed configuration of its cluster. Its locks stay held.

@@ -58,22 +58,27 @@ func (w *Worker) observeEtcdDisks(ctx context.Context, id string) (seen []status
 	return seen
 }
 
-// observeStoreDisk returns the usage of the disk that holds a directory store. It returns the zero value for a bucket,
-// and on error.
-func (w *Worker) observeStoreDisk(ctx context.Context, s *configuredStore) status.Disk {
+// storeDisk is the disk that holds a directory store, with the directories of etcd on it.
+type storeDisk struct {
+	status.Disk
+	etcdDirs []string
+}
+
+// observeStoreDisk returns the disk of a directory store. It returns the zero value for a bucket, and on error.
+func (w *Worker) observeStoreDisk(ctx context.Context, s *configuredStore) storeDisk {
 	if isBucket(s.config) {
-		return status.Disk{}
+		return storeDisk{}
 	}
 
 	store, err := w.Stores.open(ctx, s.config, w.Options)
 	if err != nil {
-		return status.Disk{}
+		return storeDisk{}
 	}
 
 	_, place, _ := kinds.Find(s.config.URL)
-	disk, _ := callStore(ctx, store, func(context.Context, *call) (status.Disk, error) {
+	disk, _ := callStore(ctx, store, func(context.Context, *call) (storeDisk, error) {
 		d, err := diskspace.Of(place.Path)
-		disk := diskStatus(d)
+		disk := storeDisk{diskStatus(d), d.EtcdDirs()}
 		if dir, err := filepath.EvalSymlinks(place.Path); err == nil {
 			disk.IsShared = mountpoint.KindOf(dir) == mountpoint.Shared
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -162,7 +163,7 @@ func (s *snapshotRun) find(ctx context.Context, v *openedStore) (*snapshot.Backu
 			continue
 		case err != nil:
 			return nil, err
-		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || !s.matchesConfig(l, b):
+		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || s.mismatch(l, b) != status.AsConfigured:
 			continue
 		case s.hasMoreFiles(b):
 			continue
@@ -176,22 +177,25 @@ func (s *snapshotRun) find(ctx context.Context, v *openedStore) (*snapshot.Backu
 	return nil, nil
 }
 
-// matchesConfig reports whether a backup is encrypted to exactly the configured recipients, and signed if the
-// configuration has a signing key. Backups that were taken by hand may differ.
-func (w *Worker) matchesConfig(l snapshot.Listing, b *snapshot.Backup) bool {
-	if w.signKey != nil && !l.Signed {
-		return false
-	}
-	if w.seal.Recipients == nil {
-		return true
-	}
-	if b.Encryption == nil {
-		return false
+// mismatch compares a backup with the configuration. The backup must be encrypted to exactly the configured recipients, and signed
+// if the configuration has a signing key. Backups that were taken by hand may differ.
+func (w *Worker) mismatch(l snapshot.Listing, b *snapshot.Backup) status.Mismatch {
+	encrypts := w.seal.Recipients != nil
+	switch {
+	case encrypts && b.Encryption == nil:
+		return status.Unencrypted
+	case w.signKey != nil && !l.Signed:
+		return status.Unsigned
+	case !encrypts:
+		return status.AsConfigured
 	}
 
 	actual := slices.Sorted(slices.Values(b.Encryption.Recipients))
 	configured := slices.Sorted(slices.Values(w.seal.Recipients.Fingerprints()))
-	return slices.Equal(actual, configured)
+	if !slices.Equal(actual, configured) {
+		return status.OtherRecipients
+	}
+	return status.AsConfigured
 }
 
 // copy copies a backup that some store already has for this run to the stores that lack it. It returns the stores for

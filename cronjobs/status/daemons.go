@@ -26,6 +26,10 @@ type Daemon struct {
 	// daemons up to commit 17d524a1, which do not report it.
 	Rejection string
 
+	// Unguarded is the ID of the member on the daemon's host if that member belongs in [Observation.Unguarded], and otherwise 0.
+	// Daemons up to commit 947a2f31 do not report it.
+	Unguarded uint64
+
 	// Backups is the daemon's report; see [Cluster.BackupReport]. Daemons up to commit 17d524a1 publish none.
 	Backups BackupReport
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dustin/go-humanize"
 
@@ -98,5 +99,25 @@ func (j *judgement) checkDisks() {
 			figures += ", and backups leave " + humanize.IBytes(uint64(d.Reserve)) + " to etcd"
 		}
 		j.addWithError(Warning, hint, figures, "%s is low on space", what)
+	}
+}
+
+const addStoreHint = "add a bucket, or a directory on another disk: etcdha init --add-store URL\n" +
+	"if etcdha runs in pods, add that store to their configuration instead"
+
+// checkOneDisk adds a warning if the loss of one disk would take the only member and all backups. It ignores the backups of
+// another tool, whose disk is unknown.
+func (j *judgement) checkOneDisk() {
+	if len(j.Members) != 1 || len(j.Stores) == 0 || j.Foreign() != nil {
+		return
+	}
+
+	for _, d := range j.EtcdDisks {
+		if !slices.ContainsFunc(j.Stores, func(s Store) bool { return !slices.Contains(s.SharesDiskWith, d.Dir) }) {
+			j.add(Warning, addStoreHint, "one disk holds the only member and all backups: that of %s on %s", d.Dir, j.host())
+			j.setBrief("one disk holds the only member and all backups")
+			j.setKind(ReasonOneDisk)
+			return
+		}
 	}
 }

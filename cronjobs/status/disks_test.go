@@ -28,3 +28,27 @@ func TestLowDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestOneDiskWithEverything(t *testing.T) {
+	const db, wal = "/var/lib/etcd", "/wal"
+	for name, test := range map[string]struct {
+		members       int
+		first, second []string // the directories of etcd on the disk of each store
+		want          status.Level
+	}{
+		"both stores beside the db":    {1, []string{db}, []string{db}, status.Warning},
+		"both stores beside the WAL":   {1, []string{wal}, []string{wal}, status.Warning},
+		"one store elsewhere":          {1, []string{db}, nil, status.Safe},
+		"a store on each disk of etcd": {1, []string{db}, []string{wal}, status.Safe},
+		"beside another etcd":          {1, []string{"/other"}, []string{"/other"}, status.Safe},
+		"three members":                {3, []string{db}, []string{db}, status.Safe},
+	} {
+		c := statustest.Healthy("prod")
+		c.Members = statustest.Members(test.members)
+		c.EtcdDisks = []status.Disk{{Dir: db}, {Dir: wal}}
+		c.Stores[0].SharesDiskWith, c.Stores[1].SharesDiskWith = test.first, test.second
+		if v := status.Judge(c, statustest.Now); v.Level != test.want {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}

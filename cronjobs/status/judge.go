@@ -59,6 +59,10 @@ type Reason struct {
 const (
 	ReasonInactive = "inactive" // no daemon is running the cluster's jobs
 	ReasonTampered = "tampered" // objects under an object lock were deleted or overwritten in a store
+
+	ReasonOtherWriter = "other-writer" // another writer saves backups that are not encrypted and signed as configured
+	ReasonOneDisk     = "one-disk"     // one disk holds the only member and all backups
+	ReasonUnguarded   = "unguarded"    // a member would bootstrap a new cluster on an empty disk
 )
 
 // Judge judges the state of a cluster, and lists its problems. Missing information never counts as safe.
@@ -96,6 +100,8 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	j.checkJobs()
 	j.checkKeeper(j.reasons[first:])
 	j.checkDaemons()
+	j.checkOneDisk()
+	j.checkGuards()
 
 	causes := j.causes()
 
@@ -176,6 +182,7 @@ func (j *judgement) setKind(kind string) { j.reasons[len(j.reasons)-1].Kind = ki
 // checkContents adds reasons for problems of the backups and the captured changes in the stores.
 func (j *judgement) checkContents() {
 	j.checkBackups()
+	j.checkMismatches()
 	j.checkRestore()
 	j.checkEncryption()
 	j.checkStores()

@@ -280,9 +280,9 @@ func (j *judgement) checkStores() {
 		}
 
 		j.checkWithheld(s)
-		if s.Unread > 0 {
+		if n := j.countUnexplained(s); n > 0 {
 			j.add(Warning, "to list the entries: etcdha snapshot list --store URL",
-				"%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
+				"%s in the store %s cannot be read", english.Plural(n, "entry", "entries"), s.Name)
 		}
 
 		othersAreCurrent := latest != nil && !j.isOverdueInAllStores() && !j.Unsaved()

@@ -36,12 +36,16 @@ func (c *Cluster) Unsaved() bool { return c.Latest(Listed) != nil && c.lacksCurr
 func (c *Cluster) newestOfCurrentLineage(s *Store) *Backup {
 	for _, b := range slices.Backward(s.Backups) {
 		isUsable := !b.Emergency && b.Rung > Failed && !duration.IsFuture(b.Started, s.Read)
-		isCurrent := c.ID == "" || strings.HasPrefix(b.Lineage, c.ID+"-")
-		if isUsable && isCurrent {
+		if isUsable && c.hasLineageOf(&b) {
 			return &b
 		}
 	}
 	return nil
+}
+
+// hasLineageOf reports whether a backup has the running cluster's ID, or that ID is unknown.
+func (c *Cluster) hasLineageOf(b *Backup) bool {
+	return c.ID == "" || strings.HasPrefix(b.Lineage, c.ID+"-")
 }
 
 // BackupOverdue reports whether a store lacks a backup that is as recent as the snapshot schedule requires.

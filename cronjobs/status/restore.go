@@ -67,6 +67,9 @@ func (j *judgement) checkRestore() {
 		j.addWithError(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
 			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
 			r.Err, "a restore cannot choose a backup automatically")
+	case r.Err != "" && j.isNewestRefused():
+		// The next backup with the right keys ends this problem, so a danger would come and go with each turn of the other writer.
+		j.addWithError(Warning, r.Hint, r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":
 		j.addWithError(Danger, lines(r.Hint, "to check the backup: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:

@@ -85,6 +85,10 @@ type Observation struct {
 	// Failures lists the jobs and captures of the active daemon whose latest attempt has failed.
 	Failures []Failure
 
+	// Unguarded lists the IDs of the members that would bootstrap a new cluster on an empty disk, if "etcdha member guard" can
+	// prevent that. It covers this host and the hosts of the daemons.
+	Unguarded []string
+
 	HasPlannedWork bool // an etcdha command is working on the members
 
 	// LacksKubeSystem is true if the kube-system namespace is known to be missing. That is normal if Kubernetes does
@@ -185,6 +189,12 @@ type Store struct {
 	// Withheld is set if the store lists its newest backup, but did not deliver it at the time Read.
 	Withheld Withheld
 
+	// Refused lists the backups among the unread ones whose signature is missing or invalid. Their fields may be forged.
+	Refused []Backup
+
+	// SharesDiskWith lists the directories of etcd, as in [Observation.EtcdDisks], that are on the disk of a directory store.
+	SharesDiskWith []string
+
 	// Namesakes lists other clusters that use this cluster's name in the store, newest first. Backups omits their backups.
 	Namesakes []Namesake
 
@@ -258,6 +268,8 @@ type Backup struct {
 	HostKeys   string // names of the control plane keys saved with the backup; empty if unknown
 	Encrypted  bool
 	Recipients []string // fingerprints of the keys that can decrypt the backup
+	Mismatch   Mismatch
+	Writer     string // such as "on cp1 by etcdha v1.2.0"
 }
 
 // Stage is one stage of a rehearsal.

@@ -143,7 +143,10 @@ func TestAlertsUseExistingMetrics(t *testing.T) {
 }
 
 // onThePage has the situations with a warning on the page and without an alert.
-var onThePage = []string{"never proven", "nothing proves", "proven long ago", "rehearsal overdue", "nothing scheduled", "unread entry", "nothing taken yet"}
+var onThePage = []string{
+	"never proven", "nothing proves", "proven long ago", "rehearsal overdue", "nothing scheduled", "unread entry", "nothing taken yet",
+	"new keys", "one disk", "unguarded",
+}
 
 // passing has the situations that do not last.
 var passing = []string{"fresh start", "handover", "all stores down for a moment"}

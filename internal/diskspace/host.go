@@ -44,6 +44,16 @@ func (h *host) describe(d Disk) Disk {
 	return d
 }
 
+// EtcdDirs returns the directories of etcd on the disk, under the names that [OfEtcd] gives them.
+func (d Disk) EtcdDirs() (names []string) {
+	for _, e := range thisHost().etcd {
+		if d.HasEtcd && d.Shares(e.Disk) {
+			names = append(names, e.name)
+		}
+	}
+	return names
+}
+
 // OfEtcd returns the disks of this host that hold etcd data of the given cluster. If orUnknown is true, the result also
 // includes disks with etcd data whose cluster ID cannot be read.
 func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {

@@ -43,6 +43,18 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 	return s.Joining(strings.Join(own, ","))
 }
 
+// NeedsGuardAgainstBootstrap reports whether this host's etcd would bootstrap a new cluster after losing its data, and the edit
+// from [Guarded] can prevent that.
+func NeedsGuardAgainstBootstrap(s *etcdflags.Setup) bool {
+	if bootstraps, _ := Bootstraps(s); !bootstraps || !NeedsGuard(s) {
+		return false
+	}
+
+	// Whether the files can be edited does not depend on the member's name and URL.
+	_, _, err := Guarded(s, &membership.Member{Name: DefaultName, PeerURLs: []string{"http://localhost:2380"}})
+	return err == nil
+}
+
 // Process returns the PID of a member that runs on this host, or 0 if no such process is visible. Root may run and copy the
 // executable of that process; see [etcdflags.ProcessOf].
 func Process(cluster uint64, member quorum.ID) int {

@@ -76,3 +76,19 @@ func TestSetupsThatCannotBeGuarded(t *testing.T) {
 		})
 	}
 }
+
+func TestNeedsGuardAgainstBootstrap(t *testing.T) {
+	const both = "--name m1 --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380"
+	for _, c := range []struct {
+		name, file, text string
+		want             bool
+	}{
+		{"the first host of kubeadm", manifest, "spec:\n  containers:\n  - command:\n    - etcd\n    - --name=m1\n    image: etcd\n", true},
+		{"a unit with all members", unit, start + both + "\n", true},
+		{"a host that has joined", unit, start + both + " --initial-cluster-state existing\n", false},
+		{"an unknown configuration file", unit, start + "--config-file /missing.yaml\n", false},
+		{"no unit and no manifest", "etc/hostname", "m1\n", false},
+	} {
+		expect.Equal(t, c.name, host.NeedsGuardAgainstBootstrap(boot(t, c.file, c.text)), c.want)
+	}
+}

@@ -31,6 +31,7 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 			Backup    string    `json:"backup"`
 			Level     int       `json:"level"`
 			Member    uint64    `json:"member"`
+			Unguarded uint64    `json:"unguarded"`
 			ClusterID uint64    `json:"clusterID"`
 			Since     time.Time `json:"since"`
 		}
@@ -47,7 +48,7 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 		_, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/")
 		if strings.HasPrefix(key, "instances/") {
 			registered = append(registered, status.Daemon{
-				Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since, Rejection: e.Rejection,
+				Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since, Rejection: e.Rejection, Unguarded: e.Unguarded,
 				Backups: status.BackupReport{Newest: e.Backup, Level: min(status.Level(e.Level), status.Danger)},
 			})
 		} else {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -24,7 +25,7 @@ func Backup(b *snapshot.Backup) status.Backup {
 		ID: b.ID, Lineage: b.Cluster.Lineage, Emergency: b.Kind == snapshot.KindEmergency,
 		Started: b.Started, Finished: b.Finished, Revision: b.Revision,
 		DBSize: b.DB.Size, StoredSize: b.Stored.Size, Member: b.Member.Name,
-		Rung: status.Listed, Held: b.Held(), KubeSystem: b.KubeSystem,
+		Rung: status.Listed, Held: b.Held(), KubeSystem: b.KubeSystem, Writer: writer(b),
 	}
 
 	for _, m := range b.Members {
@@ -50,6 +51,15 @@ func Backup(b *snapshot.Backup) status.Backup {
 		seen.Recipients = b.Encryption.Recipients
 	}
 	return seen
+}
+
+// writer returns the value of [status.Backup.Writer]. Old manifests do not name the host.
+func writer(b *snapshot.Backup) string {
+	by := "by etcdha " + b.Etcdha
+	if b.Origin != nil && b.Origin.Host != "" {
+		by = "on " + b.Origin.Host + " " + by
+	}
+	return text.Line(by)
 }
 
 // Identity returns an observation with only the member data that [status.FindLost] and [status.JudgeDaemons] need.

@@ -196,6 +196,16 @@ var Situations = []Situation{
 		func(c *status.Cluster) { c.Stores[0].Expires = Now.Add(5 * day) }},
 	{"store behind", status.Danger, "the newest backups are not in the store local", func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:20] }},
 	{"unread entry", status.Warning, "1 entry in the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Unread = 1 }},
+	{"new keys", status.Warning, "is not encrypted to the configured keys: it was saved on node-a", func(c *status.Cluster) {
+		eachBackup(c, func(b *status.Backup) { b.Mismatch, b.Writer = status.OtherRecipients, "on node-a by etcdha v0.9.0" })
+	}},
+	{"one disk", status.Warning, "one disk holds the only member and all backups", func(c *status.Cluster) {
+		c.Members, c.Margin, c.EtcdDisks = Members(1), 0, []status.Disk{{Dir: "/var/lib/etcd"}}
+		eachStore(c, func(s *status.Store) { s.SharesDiskWith = []string{"/var/lib/etcd"} })
+	}},
+	{"unguarded", status.Warning, "m1, m3 would start an empty cluster", func(c *status.Cluster) {
+		c.Unguarded = []string{c.Members[2].ID, c.Members[0].ID, "a removed member"}
+	}},
 	{"all stores down", status.Danger, "no store can be read", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Err, s.Read = "list: access denied", Now.Add(-20*time.Minute) })
 	}},

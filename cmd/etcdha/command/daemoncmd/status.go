@@ -235,10 +235,11 @@ func keysNote(c status.Cluster) string {
 	return "backup " + c.Latest(status.Rehearsed).ID + " has objects that are encrypted at rest: " + stage.Detail
 }
 
-// guardNote returns a note if this host has a member of the cluster that would start without its data, or "".
+// guardNote returns a note if this host has a member of the cluster that would start without its data, or "". It leaves a
+// member that would bootstrap a new cluster to the verdict.
 func guardNote(c status.Cluster) string {
 	setup := etcdflags.OfHost("/")
-	if fmt.Sprintf("%x", setup.Owner().Cluster) != c.ID || !host.NeedsGuard(setup) {
+	if fmt.Sprintf("%x", setup.Owner().Cluster) != c.ID || !host.NeedsGuard(setup) || host.NeedsGuardAgainstBootstrap(setup) {
 		return ""
 	}
 	return "etcd on this host would start even after losing its data. To prevent that: etcdha member guard"

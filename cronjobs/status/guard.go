@@ -1,0 +1,29 @@
+package status
+
+import (
+	"slices"
+	"strings"
+)
+
+// checkGuards adds a warning if a member would bootstrap an empty cluster after the loss of its disk.
+func (j *judgement) checkGuards() {
+	var names []string
+	for _, m := range j.Members {
+		if slices.Contains(j.Unguarded, m.ID) {
+			names = append(names, m.label())
+		}
+	}
+	if len(names) == 0 || !j.InSight(j.now) {
+		return
+	}
+
+	where := "on the host of " + names[0]
+	if len(names) > 1 {
+		where = "on each of their hosts in turn"
+	}
+
+	all := strings.Join(names, ", ")
+	j.add(Warning, "run "+where+": etcdha member guard", "%s would start an empty cluster after the loss of a disk", all)
+	j.setBrief("etcd is not guarded against an empty disk")
+	j.setKind(ReasonUnguarded)
+}
