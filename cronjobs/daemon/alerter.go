@@ -85,7 +85,7 @@ func newAlerter(self witness, to sender) *alerter {
 		self:   identity{self, make(map[string]bool)},
 		sender: to,
 		outbox: outbox{delivered: make(map[eventKey]bool)},
-		view:   view{instance: self.Instance, excused: make(map[jobname.Name]time.Time)},
+		view:   view{instance: self.Instance, excused: make(map[jobname.Name]time.Time), warned: make(map[notify.Subject]time.Time)},
 	}
 }
 
@@ -127,6 +127,8 @@ func (t *alerter) observe(c *status.Cluster, now time.Time) {
 
 	t.self.observe(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
+	t.problems = append(t.problems, t.view.warningProblems()...)
+	t.view.noteWarnings(t.problems)
 
 	since := make(map[problemKey]time.Time)
 	for _, p := range t.problems {

@@ -87,6 +87,9 @@ type view struct {
 
 	// disturbed is the last time when etcd was down, a command worked on the members, or this instance was not the active one.
 	disturbed time.Time
+
+	// warned holds the last time when each of the [lastingWarnings] may have applied.
+	warned map[notify.Subject]time.Time
 }
 
 // isLasting reports whether attempts have kept failing for long enough to open an alert, while nothing disturbed them. f may be nil.
@@ -351,6 +354,10 @@ func (v view) recoveryText(a *alert) (text string, isKnown bool) {
 		hasData := v.Revision > 0 && v.Lost == nil
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
 		return v.Name + ": the data loss is resolved: the data was restored, or a newer backup was accepted", hasData && wasRead
+	}
+
+	if isLastingWarning(a.Event.Subject) {
+		return v.Name + ": " + v.dangerRecoveryText(a), v.hasWarningEnded(a.Event.Subject)
 	}
 
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {

@@ -48,6 +48,10 @@ const (
 	Danger   Subject = "danger"   // the instance's status page shows a danger
 	Capture  Subject = "capture"  // no changes have reached a store for minutes
 	Test     Subject = "test"     // a user is testing the webhook
+
+	Encryption Subject = "encryption" // another writer saves backups that are not encrypted and signed as configured
+	Disk       Subject = "disk"       // one disk holds the only member and all backups
+	Guard      Subject = "guard"      // a member would bootstrap a new cluster on an empty disk
 )
 
 // Event is sent to webhooks as JSON.
