@@ -121,7 +121,8 @@ func protectWithoutFlags(n *node, installer string) {
 	n.prints("etcdha init --store /var/backups/etcd && cat /etc/etcdha/config.yaml", 0, "restored and compared", "files: ["+installer+"]")
 	n.must("systemctl start etcdha; " + ctl + "put /registry/configmaps/shop/last 2")
 	n.eventually("etcdha snapshot extract now --prefix /registry | grep shop/last")
-	n.eventually("etcdha daemon --once health; (etcdha status || true) | sed -n 2p | grep -E '^  (safe|warning +only .* working daemon)'")
+	n.eventually("etcdha daemon --once health; (etcdha status || true) | sed -n 2p | " +
+		"grep -E '^  warning +(only .* working daemon|one disk holds the only member)'")
 	n.must("systemctl stop etcdha")
 }
 

@@ -40,5 +40,6 @@ func TestDrillOnAnIsolatedHost(t *testing.T) {
 	find(t, `default +web `, spare.must(block("Look into the copy")))
 	cp1.lists(memberNames, "cp1")
 	cp1.lists("kubectl get --request-timeout=10s nodes -o name", "node/cp1")
+	cp1.must("etcdha member guard --yes")
 	cp1.eventually("etcdha status")
 }

@@ -113,7 +113,7 @@ func (f *form) put(key string) {
 	f.etcdctl(f.members[0], "put /life/"+key+" "+key)
 }
 
-// protect takes the backup of the README, and then starts the service with the same store.
+// protect takes the backup of the README, and then starts the service with the same store. It guards etcd if status says so.
 func (f *form) protect() {
 	var hosts []string
 	for _, n := range f.members {
@@ -123,6 +123,12 @@ func (f *form) protect() {
 	f.put("before-save")
 	f.etcdha("snapshot save --store "+f.parts["store"], 0)
 	f.etcdha("init --store "+f.parts["store"]+" --hosts "+strings.Join(hosts, ","), 0)
+
+	for _, n := range f.members {
+		if strings.Contains(n.run("etcdha status").stdout, "would start an empty cluster") {
+			n.must("etcdha member guard --yes " + f.line(n, "member-flags") + " " + f.line(n, "flags"))
+		}
+	}
 }
 
 func (f *form) add(n *node) {

@@ -27,6 +27,10 @@ func TestInitOnSeveralHosts(t *testing.T) {
 		n.must(`systemctl is-enabled etcdha && systemctl is-active etcdha && test -z "$(find /etc/etcdha -perm /077)"`)
 	}
 
+	// init ends with the guard as long as one of its hosts lacks it.
+	cp1.must("etcdha member guard --yes")
+	find(t, `next  etcdha member guard\n\z`, cp1.must("etcdha init --hosts cp2"))
+
 	cp1.must("rm etcdha-recovery-key.txt")
 	cp1.prints(blocks(t, "keys.md", "Rotate the credentials of a store")[0], 10, "as the service")
 	cp1.must("for f in /etc/etcdha/secrets/etcdha/*Key; do ssh cp2 cat $f >$f; done") // it has kept the right ones

@@ -39,7 +39,7 @@ func (l *life) followTutorial() {
 	l.outside.must("grep 'this is a test notification from etcdha' events")
 	l.takeKeyAway()
 	find(l.t, "etcdha member guard", at.types(start))
-	find(l.t, "etcdha member guard", at.eventually(status))
+	find(l.t, "etcdha member guard", at.prints(status, 13))
 	for _, n := range l.members {
 		n.types(guard)
 	}

@@ -27,14 +27,19 @@ mkdir /var/small/cache; mount --bind /var/small/cache /var/cache
 chmod 600 /etc/systemd/system/etcd.service; systemctl enable --now etcd`)
 	n.eventually("etcdctl put small value")
 	n.prints("etcdha init --store /var/small/backups --endpoints 127.0.0.1:2379", 0, "shares etcd's disk", "up to 72 backups")
+	n.must("etcdha member guard --yes")
 	n.must(`sed -i -e 's/snapshot: {.*/snapshot: {schedule: "@every 10s"}/' -e 's/rehearse: {.*/rehearse: {schedule: "@every 30s"}/' \
   /etc/etcdha/config.yaml; systemctl enable --now etcdha`)
 	const (
 		metrics = "curl -sS --insecure https://127.0.0.1:2391/metrics"
 		refusal = "journalctl -u etcdha | grep 'must stay free for etcd' | grep job=snapshot"
 		etcd    = "systemctl show etcd --property=MainPID,ActiveState"
+
+		// The shared disk is the only problem.
+		onlyOneDisk = `etcdha status | tee /dev/stderr | grep -E '^  (warning|danger) ' >problems || true
+grep 'one disk holds the only member' problems; test "$(wc -l <problems)" = 1`
 	)
-	n.eventually("etcdha status")
+	n.eventually(onlyOneDisk)
 	n.eventually(metrics + " | grep -c '^etcdha_disk_low{.*} 0' | grep -x 2")
 	before := n.must(etcd)
 	n.must("fallocate -l 300M /var/small/images")
@@ -56,6 +61,8 @@ chmod 600 /etc/systemd/system/etcd.service; systemctl enable --now etcd`)
 
 	n.must("touch full; rm /var/small/images; mount -o remount,size=2g /var/small")
 	n.eventually("find /var/small/backups -name manifest.json -newer full | grep .")
+	n.eventually(onlyOneDisk)
+	n.prints("etcdha init --add-store /share/store", 0, "now lets the service write to /share/store")
 	n.eventually("etcdha status")
 	if after := n.must(etcd); after != before {
 		t.Errorf("etcd was\n%sand is\n%s", before, after)

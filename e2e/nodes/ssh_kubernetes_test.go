@@ -171,8 +171,12 @@ func TestOneLineNodes(t *testing.T) {
 		n.must("grep '^ *audit: ' /etc/etcdha/config.yaml")
 	}
 	expect.Omits(t, o.outside.read("events"), "test notification")
-	cp1.eventually("etcdha status")
 	cp1.must("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep initial-cluster-state")
+	cp2.eventually("{ etcdha status || true; } | grep 'cp1 would start an empty cluster'")
+	w.mayPause.Store(true) // the apiserver of cp1 loses its etcd for a moment
+	cp1.must(line("Guard the nodes"))
+	w.mayPause.Store(false)
+	cp1.eventually("etcdha status")
 	cp1.prints("etcdha member remove cp3 --ssh", 11, "add --control-plane")
 
 	cp1.killAt("-> stop the etcdha service on cp3", line("Remove a running node"))

@@ -27,6 +27,7 @@ func TestUpgrade(t *testing.T) {
 	c := newCluster(t, 1)
 	cp1 := c.node("cp1")
 	c.deploy()
+	cp1.must("mount --mkdir -t tmpfs -o size=2g,mode=700 tmpfs " + store) // the only node is not safe with a store on etcd's disk
 	cp1.must("kubectl create configmap before; etcdha init --store " + store)
 	cp1.prints(blocks(t, nodesPage, "Guard the nodes")[0], 0, "done: ")
 	old := find(t, backupID, cp1.must(blocks(t, "backup.md", "Take a backup before `kubeadm upgrade`, and keep it for good")[0]))
