@@ -47,6 +47,9 @@ type Follower struct {
 // an idle cluster, whose log is written only once a minute.
 const maxLag = 2 * time.Minute
 
+// maxIdleLag is how far the change log of an idle cluster trails it: a minute, and the longest capture interval.
+const maxIdleLag = 90 * time.Second
+
 // Behind reports whether the log was empty or more than maxLag out of date when it was last read.
 func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
@@ -198,9 +201,12 @@ func (j *judgement) checkCaptures() {
 		hint := cmp.Or(v.Hint, defaultHint)
 		code := v.code()
 
+		// The rest of maxLag is for a takeover, so it does not apply if no daemon is active.
+		hasStopped := j.Active == "" && !v.Complete.IsZero() && v.At.Sub(v.Complete) > maxIdleLag
+
 		switch {
 		case j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
-		case !v.Behind && v.Err == "":
+		case !v.Behind && v.Err == "" && !hasStopped:
 		case !v.Behind || v.Refused || v.Complete.IsZero():
 			j.addWithError(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)

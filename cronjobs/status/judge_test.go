@@ -67,6 +67,17 @@ func TestHeadlineIsTheWorstReason(t *testing.T) {
 	expect.Contains(t, v.Reasons[4].Text, "certificate")
 }
 
+func TestCaptureWithoutADaemonIsNotSafe(t *testing.T) {
+	for active, want := range map[string]status.Level{"cp1": status.Safe, "": status.Warning} {
+		c := statustest.In("captured", "production")
+		c.Here, c.Active = false, active
+		c.Captures = []status.Capture{{Store: c.Stores[0].Name}}
+		c.Stores[0].Log.Read, c.Stores[0].Log.Until = statustest.Now, statustest.Now.Add(-100*time.Second)
+
+		expect.Equal(t, "level with the active daemon "+active, status.Judge(c, statustest.Now).Level, want)
+	}
+}
+
 // Quorum and emergencies are judged even without a finding about them.
 func TestQuorumLossAndEmergencyAreReportedWithoutAFinding(t *testing.T) {
 	for want, happens := range map[string]func(*status.Cluster){
