@@ -100,10 +100,10 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	return s
 }
 
-// withReadableStores returns a copy of the cluster that has only the recently read stores. A restore can use only those stores.
+// withReadableStores returns a copy of the cluster that has only the stores whose last read has worked.
 func withReadableStores(c *status.Cluster, now time.Time) *status.Cluster {
 	readable := *c
-	readable.Stores = slices.DeleteFunc(slices.Clone(c.Stores), func(s status.Store) bool { return !s.InSight(now) })
+	readable.Stores = slices.DeleteFunc(slices.Clone(c.Stores), func(s status.Store) bool { return !s.CanRestore(now) })
 	return &readable
 }
 

@@ -53,3 +53,20 @@ func TestSurvivorDiffersFromDeadMembersInWordsAndShape(t *testing.T) {
 		t.Errorf("the votes are %q, want %q", votes, want)
 	}
 }
+
+func TestNoRestoreIsPromisedFromAStoreThatHasJustFailed(t *testing.T) {
+	for name, fail := range map[string]func(*status.Store){
+		"gone":     func(s *status.Store) { s.Err = "no such directory" },
+		"withheld": func(s *status.Store) { s.Withheld = status.Withheld{Err: "access denied", Since: s.Read} },
+	} {
+		c := statustest.Healthy("production")
+		for i := range c.Stores {
+			fail(&c.Stores[i])
+		}
+
+		facts := text(first(get(t, statustest.Fleet(c), "/").Node, class("verdict")))
+		if !strings.Contains(facts, "no readable store has a backup") {
+			t.Errorf("%s: the page says %q, want that no readable store has a backup", name, facts)
+		}
+	}
+}
