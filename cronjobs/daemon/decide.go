@@ -150,6 +150,11 @@ func (d *decision) raise(p problem) {
 			Since: cmp.Or(p.Since, d.since[keyOf(p)]), Witnesses: []witness{d.self.witness},
 		})
 		a = &d.next[len(d.next)-1]
+	case now.Sub(a.Event.Time).Abs() >= remindAfter && a.Delivered && isLastingWarning(about.subject):
+		// The user may live with such a warning, so it gets no reminder. The new time keeps the stored alert from expiring.
+		a.Event.Time = now
+		a.Version++
+		return
 	case now.Sub(a.Event.Time).Abs() >= remindAfter:
 		a.Reasons = nil
 	case p.reason == status.ReasonTampered && !d.hasSentTampering:

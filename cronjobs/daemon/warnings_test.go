@@ -35,7 +35,7 @@ func TestALastingWarningAlertsOnce(t *testing.T) {
 			s.run(time.Minute)
 			s.change = test.change
 			cp1.restart()
-			s.run(time.Hour)
+			s.run(25 * time.Hour)
 
 			s.change = healthy
 			s.run(2*time.Minute, "cp1 recovery "+subject)
