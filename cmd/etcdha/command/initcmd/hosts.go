@@ -31,6 +31,9 @@ import (
 // listTimeout limits a request to one member. It allows for a busy member.
 const listTimeout = 10 * time.Second
 
+// lookTimeout limits the inspection of another host, which runs a few programs there.
+const lookTimeout = time.Minute
+
 func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
 
 // setUpHosts starts the service on this host, and then installs and starts it on each of the other hosts in turn.
@@ -136,6 +139,7 @@ func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bu
 
 // Run implements [provision.Runner].
 func (h otherHost) Run(ctx context.Context, r remote.Request) (string, error) {
+	r.Limit = lookTimeout
 	return h.machine.Run(ctx, r, nil)
 }
 

@@ -59,7 +59,6 @@ func Command() *cli.Command {
 		Usage: "set up scheduled, encrypted and rehearsed backups of the cluster on this host",
 		UsageText: `etcdha init --store s3://backups/etcd
 etcdha init --hosts cp2,cp3
-etcdha init --add-store /mnt/nfs/etcd
 etcdha init --store s3://backups/etcd --print policy`,
 		Description: `The command finds etcd, checks the store, creates the keys, and writes a configuration. Then
 it takes a backup and rehearses it, using the systemd service's settings. Store credentials

@@ -101,7 +101,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 // unreachable. If a recovery key file exists, it returns every error. A real run would then restore the daemon's
 // configuration from a backup, and the dry run must be able to show that configuration.
 func (s *setup) previewName(ctx context.Context, set *settings) error {
-	if s.hasKeyFile() {
+	if s.hasKeyFile() && s.addedStore == "" {
 		store, err := s.store.Open(ctx, s.Call, set.URL, false)
 		if err != nil {
 			return err
