@@ -32,7 +32,8 @@ func TestAlertSelectsOneOfSeveralClusters(t *testing.T) {
 		{"a", "etcdha snapshot list"},
 		{"b", "etcdha snapshot list --config " + file + " --cluster b"},
 	} {
-		content += "- {name: " + c.name + ", stores: [local], jobs: {verify: {schedule: '@daily'}}}\n"
+		content += "- {name: " + c.name + ", endpoints: ['http://127.0.0.1:1'], tls: {insecureTransport: true}, " +
+			"stores: [local], jobs: {verify: {schedule: '@daily'}}}\n"
 		expect.NoError(t, os.WriteFile(file, []byte(content), 0o600))
 		s, err := New(Options{
 			Config:   file,

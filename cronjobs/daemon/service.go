@@ -107,7 +107,9 @@ func New(o Options) (*Service, error) {
 	s.wake = make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
-	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue, Hint: s.hint})
+	s.notify = notify.New(notify.Options{
+		Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue, Hint: s.hint,
+	})
 
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,

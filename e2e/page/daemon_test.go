@@ -2,8 +2,11 @@ package page_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,15 +27,15 @@ import (
 type daemon struct {
 	*e2etest.Process
 	*tab
-	file, store string
+	file string
 }
 
-// startDaemon starts a daemon with the store "local" and a list of clusters, and opens the page of the cluster "production".
-func startDaemon(t *testing.T, clusters string) *daemon {
+// startDaemon starts a daemon with a store and a list of clusters, and opens the page of the cluster "production".
+func startDaemon(t *testing.T, store, clusters string) *daemon {
 	t.Helper()
 	address := e2etest.FreeAddress(t)
-	d := &daemon{tab: open(t), file: filepath.Join(t.TempDir(), "etcdha.yaml"), store: t.TempDir()}
-	e2etest.WriteFile(t, d.file, fmt.Sprintf("server: {listen: %q}\nstores: {local: {url: %q}}\nclusters:\n%s", address, d.store, clusters))
+	d := &daemon{tab: open(t), file: filepath.Join(t.TempDir(), "etcdha.yaml")}
+	e2etest.WriteFile(t, d.file, fmt.Sprintf("server: {listen: %q}\nstores: {main: {url: %q}}\nclusters:\n%s", address, store, clusters))
 	d.Process = e2etest.StartEtcdha(t, "daemon", "--config="+d.file, "--leader-elect=false")
 
 	wait.Until(t, "the page opens", func(context.Context) error {
@@ -44,7 +47,8 @@ func startDaemon(t *testing.T, clusters string) *daemon {
 
 // entry returns an item of the configuration's list of clusters.
 func entry(name string, c *e2etest.Cluster, jobs string) string {
-	return fmt.Sprintf("- {name: %s, endpoints: %s, tls: %s, stores: [local], jobs: {%s}}\n", name, c.EndpointList(), c.TLSKeys(), jobs)
+	return fmt.Sprintf("- {name: %s, endpoints: %s, tls: %s, stores: [main], encryption: {recipients: [none]}, jobs: {%s}}\n",
+		name, c.EndpointList(), c.TLSKeys(), jobs)
 }
 
 // untilShown refreshes the page until the text of an expression matches a pattern, and returns the submatches.
@@ -71,7 +75,7 @@ func TestHealthRowCountsFromTheStartOfAnOutage(t *testing.T) {
 		slack  = 3 * time.Second // the page rounds down, and the machine may be busy
 	)
 	c := e2etest.StartCluster(t, "37", 1)
-	d := startDaemon(t, entry("production", c, `health: {schedule: "@every 5s"}`))
+	d := startDaemon(t, t.TempDir(), entry("production", c, `health: {schedule: "@every 5s"}`))
 	d.untilShown(jobRow("health"), `passed`)
 
 	killed := time.Now()
@@ -87,17 +91,27 @@ func TestHealthRowCountsFromTheStartOfAnOutage(t *testing.T) {
 	}
 }
 
-// Each attempt at a backup has its own error message, with the backup's id in it.
+// unwritableBucket returns the URL of an empty bucket that refuses every write. Each refusal has another message.
+func unwritableBucket(t *testing.T) string {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Query().Has("list-type"):
+			fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+		case r.Method == http.MethodGet || r.Method == http.MethodHead:
+			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
+		default:
+			http.Error(w, "<Error><Code>AccessDenied</Code><Message>request "+rand.Text()+"</Message></Error>", http.StatusForbidden)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return "s3://backups/etcd?path-style=true&endpoint=" + server.URL
+}
+
 func TestOneFaultOfAStoreIsListedOnce(t *testing.T) {
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 1)
-	d := startDaemon(t, entry("production", c, `snapshot: {schedule: "@every 2s"}`))
-	d.untilShown(jobRow("snapshot"), `passed`)
-
-	dirs, err := filepath.Glob(filepath.Join(d.store, "production", "*", "snapshots"))
-	expect.NoError(t, err)
-	expect.NoError(t, os.Rename(dirs[0], filepath.Join(t.TempDir(), "moved")))
-	e2etest.WriteFile(t, dirs[0], "a file instead of the directory")
+	d := startDaemon(t, unwritableBucket(t), entry("production", c, `snapshot: {schedule: "@every 2s"}`))
 
 	failure := regexp.MustCompile(`job=snapshot.* error=`)
 	wait.Until(t, "five attempts have failed", func(context.Context) error {
@@ -126,7 +140,7 @@ func TestCommandsForOneOfTwoClusters(t *testing.T) {
 		_, err := production.Client.Put(ctx, "key", strings.Repeat("x", 200<<10))
 		return wait.That(errors.Is(err, rpctypes.ErrNoSpace), "%v", err)
 	})
-	d := startDaemon(t, entry("other", other, jobs)+entry("production", production, jobs))
+	d := startDaemon(t, t.TempDir(), entry("other", other, jobs)+entry("production", production, jobs))
 
 	const hints = `[...document.querySelectorAll(".hint")].map((p) => p.innerText).join("\n")`
 	line := d.untilShown(hints, `ETCDHA_CLUSTER=production etcdha compact .*alarm disarm --config \S+`)[0]

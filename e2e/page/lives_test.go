@@ -43,10 +43,10 @@ func TestPageUpdatesItself(t *testing.T) {
 	if !eval[bool](b, `window.here === true`) {
 		t.Error("the page was loaded again")
 	}
-	if got := eval[[]any](b, `[document.activeElement.parentElement.id, document.querySelector("#table").open, document.querySelector(".scroll").scrollLeft,
-		document.querySelector(".scroll").scrollTop, document.querySelector("[aria-current]").innerText]`); !slices.Equal(got, []any{"table", true, 40.0, 120.0, "2 weeks"}) {
-		t.Errorf("focus, open section, scroll position and choice are %v", got)
-	}
+	const state = `[document.activeElement.parentElement.id, document.querySelector("#table").open,
+		document.querySelector(".scroll").scrollLeft, document.querySelector(".scroll").scrollTop,
+		document.querySelector("[aria-current]").innerText]`
+	expect.Equal(t, "focus, open section, scroll position and choice", eval[[]any](b, state), []any{"table", true, 40.0, 120.0, "2 weeks"})
 	if after := eval[float64](b, "window.scrollY"); after < before {
 		t.Errorf("the scroll position has changed from %f to %f", before, after)
 	}
