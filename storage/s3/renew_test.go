@@ -68,9 +68,9 @@ func (r *roleServer) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		r.grant(w)
 	case token <= r.expired:
 		w.WriteHeader(http.StatusBadRequest)
-		fmt.Fprint(w, "<Error><Code>ExpiredToken</Code><Message>too old</Message></Error>")
+		_, _ = fmt.Fprint(w, "<Error><Code>ExpiredToken</Code><Message>too old</Message></Error>")
 	default:
-		fmt.Fprint(w, "<ListBucketResult><Name>"+bucket+"</Name><IsTruncated>false</IsTruncated></ListBucketResult>")
+		_, _ = fmt.Fprint(w, "<ListBucketResult><Name>"+bucket+"</Name><IsTruncated>false</IsTruncated></ListBucketResult>")
 	}
 }
 
@@ -78,12 +78,12 @@ func (r *roleServer) grant(w http.ResponseWriter) {
 	r.asked++
 	if r.isDown {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprint(w, "<ErrorResponse><Error><Code>ServiceUnavailable</Code><Message>down for repair</Message></Error></ErrorResponse>")
+		_, _ = fmt.Fprint(w, "<ErrorResponse><Error><Code>ServiceUnavailable</Code><Message>down for repair</Message></Error></ErrorResponse>")
 		return
 	}
 
 	expires := time.Now().Add(r.lifetime).UTC().Format(time.RFC3339)
-	fmt.Fprint(w, strings.NewReplacer(">token<", fmt.Sprintf(">%d<", r.asked), "2100-01-01T00:00:00Z", expires).Replace(grantedRole))
+	_, _ = fmt.Fprint(w, strings.NewReplacer(">token<", fmt.Sprintf(">%d<", r.asked), "2100-01-01T00:00:00Z", expires).Replace(grantedRole))
 }
 
 // change sets the state of the token service. If expires is set, the bucket stops accepting the current token.
