@@ -147,7 +147,7 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 			return summary, err
 		}
 
-		r.logRetry(ctx, wait, err)
+		r.logRetry(ctx, wait.Round(time.Second), err)
 		c.addTrouble(string(r.job.Name), err)
 		if failure != nil && failure.IsLasting() {
 			c.notifyAttempt(r.job, c.withResult(r.record, err))

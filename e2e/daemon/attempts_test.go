@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -62,10 +63,11 @@ func (r *readOnly) config(t *testing.T, top, cluster string) string {
 	return file
 }
 
+// events returns the events about the snapshot job. The daemon also alerts that the certificates of the test expire soon.
 func (r *readOnly) events() []string {
 	r.hook.mu.Lock()
 	defer r.hook.mu.Unlock()
-	return append([]string{}, r.hook.events...)
+	return slices.DeleteFunc(append([]string{}, r.hook.events...), func(e string) bool { return !strings.Contains(e, "default: snapshot") })
 }
 
 // statusSays returns a condition that holds if etcdha status warns with a text, or if it does not and want is false.
