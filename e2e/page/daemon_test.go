@@ -3,7 +3,6 @@ package page_test
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -97,7 +96,7 @@ func unwritableBucket(t *testing.T) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Query().Has("list-type"):
-			_, _ = fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+			_, _ = fmt.Fprint(w, "<ListBucketResult><Name>backups</Name><IsTruncated>false</IsTruncated></ListBucketResult>")
 		case r.Method == http.MethodGet || r.Method == http.MethodHead:
 			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
 		default:
@@ -135,11 +134,12 @@ func TestOneFaultOfAStoreIsListedOnce(t *testing.T) {
 func TestCommandsForOneOfTwoClusters(t *testing.T) {
 	t.Parallel()
 	const jobs = `snapshot: {schedule: "@yearly"}`
-	other, production := e2etest.StartCluster(t, "37", 1), e2etest.StartClusterWithQuota(t, "37", 1, 1<<20)
-	wait.Until(t, "the db is full", func(ctx context.Context) error {
-		_, err := production.Client.Put(ctx, "key", strings.Repeat("x", 200<<10))
-		return wait.That(errors.Is(err, rpctypes.ErrNoSpace), "%v", err)
-	})
+	other, production := e2etest.StartCluster(t, "37", 1), e2etest.StartClusterWithQuota(t, "37", 1, 256<<10)
+	var err error
+	for err == nil { // with a value of more than a page, etcd can raise its alarm below the quota
+		_, err = production.Client.Put(t.Context(), "key", strings.Repeat("x", 1<<10))
+	}
+	expect.ErrorIs(t, err, rpctypes.ErrNoSpace)
 	d := startDaemon(t, t.TempDir(), entry("other", other, jobs)+entry("production", production, jobs))
 
 	const hints = `[...document.querySelectorAll(".hint")].map((p) => p.innerText).join("\n")`
@@ -156,6 +156,6 @@ func TestCommandsForOneOfTwoClusters(t *testing.T) {
 	inspect := d.untilShown(hints, `etcdha snapshot inspect .*--cluster production.*`)[0]
 	expect.Contains(t, paste(inspect), "key")
 	paste(line)
-	_, err := production.Client.Put(t.Context(), "key", "the cluster accepts writes again")
+	_, err = production.Client.Put(t.Context(), "key", "the cluster accepts writes again")
 	expect.NoError(t, err)
 }
