@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 func withOtherWriter(c *status.Cluster) {
@@ -35,12 +36,19 @@ func TestALastingWarningAlertsOnce(t *testing.T) {
 			s.run(time.Minute)
 			s.change = test.change
 			cp1.restart()
-			s.run(25 * time.Hour)
+			s.run(time.Hour)
 
 			s.change = healthy
 			s.run(2*time.Minute, "cp1 recovery "+subject)
 		})
 	}
+}
+
+func TestALastingWarningGetsNoReminder(t *testing.T) {
+	rounds.FullOnly(t)
+	s, _, _, _ := newSite(t)
+	s.change = in("one disk")
+	s.run(25*time.Hour, "cp1 failure disk")
 }
 
 func TestAWarningDoesNotEndBecauseAStoreFails(t *testing.T) {

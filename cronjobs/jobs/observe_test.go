@@ -146,9 +146,9 @@ func TestObserve(t *testing.T) {
 	}
 }
 
-// Refreshing an unchanged bucket takes one listing, and a new backup only the requests to read it. The
-// credentials come from the configuration, and are printed nowhere.
-func TestRefreshOfABucketOnlyLists(t *testing.T) {
+// Refreshing an unchanged bucket takes one listing and a look at the newest backup. A new backup adds only the requests to read it.
+// The credentials come from the configuration, and are printed nowhere.
+func TestRefreshOfABucketReadsLittle(t *testing.T) {
 	w := newBucketWorld(t)
 	server, proxy := w.server, w.proxy
 	server.MakeBucket(t, "backups")
@@ -157,8 +157,9 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 	worker := w.worker()
 	var before []status.Backup
 	const ofRestore = 4 // the lineages, their backups, the newest manifest, and the log
+	const ofNewest = 2  // its manifest, and the first byte of its data
 	// Each lists the lineages and their backups. The first also reads the lock of the bucket, and two objects of each backup.
-	for i, want := range []int{3 + 3*2 + ofRestore, 2, 2} {
+	for i, want := range []int{3 + 3*2 + ofRestore + ofNewest, 2 + ofNewest, 2 + ofNewest} {
 		from := len(proxy.Requests())
 		s := worker.Observe(t.Context()).Stores[0]
 		requests := proxy.Requests()[from:]
@@ -175,7 +176,7 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 	}
 	w.save(1)
 	from := len(proxy.Requests())
-	if s := worker.Observe(t.Context()).Stores[0]; len(s.Backups) != 4 || len(proxy.Requests())-from != 3+ofRestore {
+	if s := worker.Observe(t.Context()).Stores[0]; len(s.Backups) != 4 || len(proxy.Requests())-from != 3+ofRestore+ofNewest {
 		t.Errorf("after a new backup: %q; %+v", proxy.Requests()[from:], s)
 	}
 
