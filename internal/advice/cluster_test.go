@@ -14,6 +14,7 @@ func TestForCluster(t *testing.T) {
 		{"etcdha daemon --once verify-sample, as root", "etcdha daemon --once verify-sample --config /c --cluster b, as root"},
 		{"etcdha compact && etcdha alarm disarm",
 			"ETCDHA_CLUSTER=b etcdha compact --config /c && ETCDHA_CLUSTER=b etcdha alarm disarm --config /c"},
+		{"etcdha init --add-store URL", "etcdha init --add-store URL --config /c --cluster b"},
 		{"etcdha recover --at TIME", "etcdha recover --cluster b --at TIME"},
 		{"etcdha daemon check\netcdha member guard", "etcdha daemon check --config /c\netcdha member guard"},
 		{"etcdha snapshot list --cluster b/LINEAGE", "etcdha snapshot list --config /c --cluster b/LINEAGE"},

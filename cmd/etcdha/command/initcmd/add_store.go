@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/installation"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -41,6 +42,12 @@ func (s *setup) addStore(ctx context.Context, f *config.File) error {
 	if slices.ContainsFunc(c.Stores, func(store config.Store) bool { return option.SamePlace(store.URL, url) }) {
 		s.ok("configuration", "%s already has this store", s.config)
 		return nil
+	}
+
+	widened := c
+	widened.Stores = []config.Store{{Name: "in --add-store", URL: url}}
+	if refused := daemon.PlainBuckets(widened); len(refused) > 0 {
+		return refused[0]
 	}
 
 	name := freeStoreName(f)
@@ -121,10 +128,12 @@ func (s *setup) withStore(set *settings, name string) (string, config.Cluster, e
 		return "", config.Cluster{}, err
 	}
 
-	for _, c := range f.Clusters {
-		if c.Name == set.Name && slices.ContainsFunc(c.Stores, func(store config.Store) bool { return store.Name == name }) {
-			return edited, c, nil
-		}
+	// Clusters can share one list of stores. The daemon would then prune the other clusters' backups in the new store.
+	users := slices.DeleteFunc(f.Clusters, func(c config.Cluster) bool {
+		return !slices.ContainsFunc(c.Stores, func(store config.Store) bool { return store.Name == name })
+	})
+	if len(users) != 1 || users[0].Name != set.Name {
+		return "", config.Cluster{}, fmt.Errorf("cluster %s has no list of stores of its own", set.Name)
 	}
-	return "", config.Cluster{}, fmt.Errorf("the stores of cluster %s are set in an unknown way", set.Name)
+	return edited, users[0], nil
 }
