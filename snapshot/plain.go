@@ -61,7 +61,9 @@ func (c *Catalog) CheckPlain(ctx context.Context, o seal.Options) error {
 }
 
 // checkPlainAfter applies the rule for a directory to the given backups. It reads no manifest, so a damaged backup counts too.
+// It skips a backup that has lost its data, whose name would have shown the encryption.
 func (c *Catalog) checkPlainAfter(listed []Listing, o seal.Options) error {
+	listed = slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool { return l.data().Key == "" })
 	if o.IsChosen() || len(listed) == 0 {
 		return nil
 	}
