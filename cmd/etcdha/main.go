@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
+	"time"
 	_ "time/tzdata" // schedules need time zones, which a scratch image lacks
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command"
@@ -43,6 +44,9 @@ func main() {
 	os.Exit(<-code)
 }
 
+// repeatedSignalWindow is how long a second signal counts as a copy of the first. timeout(1) signals its child, and then the group.
+const repeatedSignalWindow = 250 * time.Millisecond
+
 func run() int {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	switch {
@@ -61,6 +65,7 @@ func run() int {
 		// A closed terminal sends SIGHUP several times. Catch and drop these signals, because signal.Ignore leaves a
 		// short window in which a signal still kills the process.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+		time.Sleep(repeatedSignalWindow)
 		stop() // a second SIGINT or SIGTERM ends the process immediately
 	}()
 
