@@ -62,6 +62,9 @@ type Options struct {
 	// Tell for such events. It is meant for callers that use only [Daemon.Once]. May be nil.
 	Deliver func(notify.Event) bool
 
+	// StopsQuietly keeps [Daemon.Once] from recording and reporting a run whose context ends. It is for a run that a person watches.
+	StopsQuietly bool
+
 	// Passed is called after each successful run. May be nil.
 	Passed func(cluster string, job config.Job)
 }

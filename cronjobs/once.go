@@ -44,7 +44,8 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 	r, err := d.once(ctx, c, j)
 	// A run that finished has already sent an event for its failure. Any other failure still needs an event.
 	isUnreported := err != nil && r.Finished.IsZero()
-	if isUnreported && !errors.Is(err, errDaemonActive) {
+	isQuiet := d.o.StopsQuietly && ctx.Err() != nil
+	if isUnreported && !isQuiet && !errors.Is(err, errDaemonActive) {
 		c.sendFailure(notify.NotRun(cluster, string(job), err))
 	}
 	return r, err
@@ -63,7 +64,8 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	defer o.worker.Close()
 
 	record, err = d.onceWithLock(ctx, o, j)
-	if hasBegun := !record.Started.IsZero(); hasBegun && ctx.Err() != nil && errors.Is(err, errInterrupted) {
+	isStopped := ctx.Err() != nil && errors.Is(err, errInterrupted)
+	if hasBegun := !record.Started.IsZero(); hasBegun && isStopped && !d.o.StopsQuietly {
 		record = c.withResult(record, c.stoppedError(j, record.Started))
 		o.finishRun(ctx, j, record)
 	}
@@ -79,7 +81,8 @@ func (c *cluster) stoppedError(j *job, started time.Time) error {
 	if f := j.failure; f != nil {
 		return fail.WithHint(fmt.Errorf("%s: %s", stopped, f.Err), "%s", f.Hint)
 	}
-	return fail.WithHint(errors.New(stopped), "if a time limit or the CronJob's next run has stopped it, give the job more time")
+	return fail.WithHint(errors.New(stopped), "if a time limit or the CronJob's next run has stopped it, give the job more time\n%s",
+		status.ByHand(j.Name))
 }
 
 // onceWithLock runs a job, and holds the election lock meanwhile as far as the job needs it; see [Daemon.Once].

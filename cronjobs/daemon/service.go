@@ -55,6 +55,8 @@ type Options struct {
 	// job's next scheduled time comes first, the job is skipped. A cluster without endpoints does not wait.
 	NoOverlap bool
 
+	StopsQuietly bool // see [cronjobs.Options.StopsQuietly]
+
 	// Offline makes [Service.Check] read only the configuration file.
 	Offline bool
 
@@ -114,7 +116,7 @@ func New(o Options) (*Service, error) {
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
 		Load: s.watch.read, Use: s.use, Try: s.checkKeys, Open: s.open, Grace: o.Grace,
-		Now: now, Log: log, Ran: s.metrics.Ran, Tell: s.report, Passed: s.notify.Ping,
+		Now: now, Log: log, Ran: s.metrics.Ran, Tell: s.report, Passed: s.notify.Ping, StopsQuietly: o.StopsQuietly,
 	}
 	if o.Single != nil {
 		c.Deliver = s.deliver

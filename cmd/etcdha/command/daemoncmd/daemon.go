@@ -126,6 +126,7 @@ func NewService(c *cmdline.Call, file string, singleRun *config.Run) (*daemon.Se
 
 	options.Elect = false
 	options.Single = singleRun
+	options.StopsQuietly = true
 	options.Jobs.Log = console.NewLog(c.Stderr, c.PlainLog, &slog.HandlerOptions{Level: slog.LevelWarn})
 	options.Load = func() (*config.File, error) {
 		f, err := config.Read(file, config.Options{Run: singleRun})
