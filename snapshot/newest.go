@@ -171,7 +171,7 @@ func (f *Found) skipUnreadable(l Listing, err error) {
 func (f *Found) doubt(l Listing, err error) {
 	f.skip(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
 	doubt := fmt.Errorf("the newest backup, %s, cannot be read: %w", l.ID, err)
-	if lacksSignature := errors.Is(err, errUnsigned) || errors.Is(err, errWrongSignature); lacksSignature && f.Backup != nil {
+	if LacksSignature(err) && f.Backup != nil {
 		doubt = fail.ReplaceHint(doubt, "to use the newest signed backup, specify its id: %s\n%s", f.Backup.ID, unsignedHint)
 	}
 	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "to use an older backup, specify its id"))

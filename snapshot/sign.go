@@ -118,6 +118,11 @@ var (
 	errWrongSignature = fail.WithHint(fail.Verificationf("manifest is not signed by any of the given keys"), unsignedHint)
 )
 
+// LacksSignature reports whether an error is about a manifest whose required signature is missing or invalid.
+func LacksSignature(err error) bool {
+	return errors.Is(err, errUnsigned) || errors.Is(err, errWrongSignature)
+}
+
 // checkSignature checks that one of the keys has signed the manifest.
 func checkSignature(keys []ed25519.PublicKey, manifest, signature []byte) error {
 	for _, key := range keys {

@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"context"
-	"errors"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
@@ -54,7 +53,7 @@ func (w *Worker) readBackup(ctx context.Context, c *openedStore, l snapshot.List
 	if err != nil {
 		k.err = err
 		k.refused = before.refused
-		if k.ID == "" && k.refused == nil && errors.Is(err, fail.ErrVerification) {
+		if k.ID == "" && k.refused == nil && snapshot.LacksSignature(err) {
 			k.refused = w.readRefused(ctx, c, l)
 		}
 		return k
@@ -85,12 +84,8 @@ func (w *Worker) readBackup(ctx context.Context, c *openedStore, l snapshot.List
 	return k
 }
 
-// readRefused reads a manifest without a check of its signature, to name its writer. It returns nil if the manifest has another fault.
+// readRefused reads a manifest without a check of its signature, to name its writer. It returns nil if that read fails.
 func (w *Worker) readRefused(ctx context.Context, c *openedStore, l snapshot.Listing) *status.Backup {
-	if len(c.VerifyKeys) == 0 {
-		return nil
-	}
-
 	unchecked := *c.Catalog
 	unchecked.VerifyKeys = nil
 	b, err := unchecked.Read(ctx, l)

@@ -67,7 +67,7 @@ func (w *Worker) observeRestore(ctx context.Context, stores []status.Store) stat
 	if err != nil {
 		_, asks := errors.AsType[*snapshot.LineagesError](err)
 		isUnknown := errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil
-		return status.Restore{Err: err.Error(), Hint: fail.Hint(err), Asks: asks, Unknown: isUnknown}
+		return status.Restore{Err: err.Error(), Hint: fail.Hint(err), Asks: asks, Unknown: isUnknown, IsUnsigned: snapshot.LacksSignature(err)}
 	}
 
 	if !r.OfOther {

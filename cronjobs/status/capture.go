@@ -107,7 +107,10 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	case isReadable && !s.Log.Read.IsZero():
 		v.At = s.Log.Read
 		v.Complete = s.Log.Until
-		v.Behind = s.Log.Behind() && (!v.Complete.IsZero() || !c.isStarting(now))
+		// The rest of maxLag is for a takeover, so it does not apply if no daemon is active.
+		hasStopped := c.Active == "" && v.At.Sub(v.Complete) > maxIdleLag
+		isLate := s.Log.Behind() || hasStopped
+		v.Behind = isLate && (!v.Complete.IsZero() || !c.isStarting(now))
 	}
 	if v.Refused {
 		v.At = cmp.Or(v.At, now)
@@ -201,12 +204,9 @@ func (j *judgement) checkCaptures() {
 		hint := cmp.Or(v.Hint, defaultHint)
 		code := v.code()
 
-		// The rest of maxLag is for a takeover, so it does not apply if no daemon is active.
-		hasStopped := j.Active == "" && !v.Complete.IsZero() && v.At.Sub(v.Complete) > maxIdleLag
-
 		switch {
 		case j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
-		case !v.Behind && v.Err == "" && !hasStopped:
+		case !v.Behind && v.Err == "":
 		case !v.Behind || v.Refused || v.Complete.IsZero():
 			j.addWithError(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)

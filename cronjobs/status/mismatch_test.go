@@ -86,6 +86,7 @@ func TestTwoWritersDoNotFlap(t *testing.T) {
 			c := withWrites(writes, time.Minute)
 			if strings.HasSuffix(writes, "u") {
 				c.Restore.Err = "the newest backup cannot be read: manifest is not signed"
+				c.Restore.IsUnsigned = true
 			}
 
 			if v := status.Judge(c, statustest.Now); v.Level != status.Warning || v.Reasons[0].Kind != status.ReasonOtherWriter {

@@ -13,9 +13,6 @@ type Withheld struct {
 	Since     time.Time // when the first of the consecutive reads failed
 }
 
-// withheldLimit is how long reads of the newest backup must have failed to be a danger, which calls the webhooks.
-const withheldLimit = time.Minute
-
 // CanRestore reports whether the last read of the store is recent and has worked, also for the newest backup.
 func (s *Store) CanRestore(now time.Time) bool {
 	return s.InSight(now) && s.Err == "" && s.Withheld.Err == ""
@@ -29,7 +26,7 @@ func (j *judgement) checkWithheld(s *Store) {
 	}
 
 	level := Warning
-	if s.Read.Sub(w.Since) >= withheldLimit {
+	if s.Read.Sub(w.Since) >= AlertAfter {
 		level = Danger
 	}
 

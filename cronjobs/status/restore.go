@@ -42,6 +42,9 @@ type Restore struct {
 
 	// Unknown is true if Err comes from a store failure, which may be temporary.
 	Unknown bool
+
+	// IsUnsigned is true if Err is about a newer backup that lacks a valid signature.
+	IsUnsigned bool
 }
 
 // Keys holds the fingerprints of the public keys in the configuration.
@@ -67,7 +70,7 @@ func (j *judgement) checkRestore() {
 		j.addWithError(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
 			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
 			r.Err, "a restore cannot choose a backup automatically")
-	case r.Err != "" && j.isNewestRefused():
+	case r.IsUnsigned && j.isNewestRefused():
 		// The next backup with the right keys ends this problem, so a danger would come and go with each turn of the other writer.
 		j.addWithError(Warning, r.Hint, r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":

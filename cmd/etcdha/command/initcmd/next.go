@@ -118,5 +118,5 @@ func (s *setup) printLastSteps(isUnguarded bool) {
 		return
 	}
 
-	console.PrintThen(s.out, "For etcdha status to say safe, guard etcd against an empty disk. Run on each node in turn:", guardMember)
+	console.PrintThen(s.out, "To guard etcd against an empty disk, run on each node in turn:", guardMember)
 }
