@@ -39,7 +39,8 @@ func (j *judgement) checkWithheld(s *Store) {
 // backup, and the newest backup if that is suspicious. lastRun is the last run of the snapshot job, or nil.
 func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) []Reason {
 	j := &judgement{Cluster: &Cluster{Observation: Observation{Stores: []Store{s}}}, now: now}
-	const findWriter = "check the cron line or the CronJob that takes the backups; to take one now: etcdha snapshot save"
+	// The hints print no line that saves, because only the usual line has the right keys and connection.
+	const findWriter = "run the cron line or the CronJob that takes the backups, and read its output"
 
 	b := s.Latest(Failed)
 	switch {
@@ -50,7 +51,7 @@ func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) 
 	case b == nil:
 		j.add(Warning, "check the clocks of this host and of the host that takes the backups", "the newest backup is dated in the future")
 	case b.Rung == Failed:
-		j.add(Danger, damageHint(b.ID), "the newest backup is damaged")
+		j.add(Danger, "to see what is wrong: etcdha snapshot verify "+b.ID+"\nthen take a new backup", "the newest backup is damaged")
 	case now.Sub(b.Started) > maxAge:
 		j.add(Danger, lines(findWriter, "if that age is normal, raise --max-age"), "the newest backup is too old: %s", Age(now.Sub(b.Started)))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"strings"
 	"time"
 
@@ -17,7 +18,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
-	"github.com/etcdha/etcdha/snapshot"
 )
 
 // levelOK is the level of a store without a problem. It is not "safe", because the members were not asked.
@@ -51,13 +51,8 @@ func printNewest(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 		return err
 	}
 	all, err := source.Read(ctx, stores, func(ctx context.Context, s source.Store) (newestJSON, error) {
-		return judgeNewest(ctx, c, s.Catalog, o.maxAge)
+		return o.judgeNewest(ctx, c, s)
 	})
-	if err != nil {
-		return err
-	}
-
-	done, err := o.format.Print(c.Stdout, all)
 	if err != nil {
 		return err
 	}
@@ -65,7 +60,18 @@ func printNewest(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	var failed []error
 	for _, p := range stores.Failed {
 		failed = append(failed, p.Reason)
+		reason := status.Reason{Level: status.Danger, Text: "the store cannot be read"}
+		all = append(all, newestJSON{
+			Cluster: all[0].Cluster, Store: source.Place(p.URL), Level: reason.Level.String(),
+			Reasons: []reasonJSON{{Level: reason.Level.String(), Text: reason.Text}}, reasons: []status.Reason{reason},
+		})
 	}
+
+	done, err := o.format.Print(c.Stdout, all)
+	if err != nil {
+		return err
+	}
+
 	for _, n := range all {
 		if !done {
 			n.print(c.Stdout)
@@ -77,7 +83,8 @@ func printNewest(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	return errors.Join(failed...)
 }
 
-func judgeNewest(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, maxAge time.Duration) (newestJSON, error) {
+func (o *statusOptions) judgeNewest(ctx context.Context, c *cmdline.Call, s source.Store) (newestJSON, error) {
+	catalog := s.Catalog
 	now := cmdline.Now()
 	seen, err := observed.Newest(ctx, catalog, now)
 	if err != nil {
@@ -89,15 +96,22 @@ func judgeNewest(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog
 	}
 
 	if isEmpty := len(seen.Backups) == 0 && seen.Withheld.Err == ""; isEmpty && lastRun == nil {
-		if err := option.NoBackups(ctx, slog.New(slog.DiscardHandler), catalog); err != nil {
+		if err := o.checkPlace(ctx, c, s); err != nil {
 			return newestJSON{}, err
 		}
 	}
 
+	// The hints must name the cluster even if the user has not, as in a store with only one cluster.
+	typed := *c
+	if !o.store.HasCluster(c) && catalog.Cluster != option.DefaultName {
+		typed.Typed = maps.Clone(c.Typed)
+		typed.Typed["cluster"] = []string{catalog.Cluster}
+	}
+
 	n := newestJSON{Cluster: catalog.Cluster, Store: seen.Name, Level: levelOK, Reasons: []reasonJSON{}}
 	worst := status.Safe
-	for _, r := range status.JudgeNewest(seen, lastRun, maxAge, now) {
-		r.Hint = option.AddTypedFlags(c, r.Hint)
+	for _, r := range status.JudgeNewest(seen, lastRun, o.maxAge, now) {
+		r.Hint = option.AddTypedFlags(&typed, r.Hint)
 		n.reasons = append(n.reasons, r)
 		n.Reasons = append(n.Reasons, reasonJSON{r.Level.String(), r.Text, r.Hint})
 
@@ -112,6 +126,20 @@ func judgeNewest(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog
 		}
 	}
 	return n, nil
+}
+
+// checkPlace returns an error or warns if a store has no backups because the user has named the wrong cluster or directory.
+func (o *statusOptions) checkPlace(ctx context.Context, c *cmdline.Call, s source.Store) error {
+	listed, err := s.Catalog.Index(ctx)
+	if err != nil || len(listed) > 0 { // emergency backups do not count as the newest
+		return err
+	}
+
+	if err := option.NoBackups(ctx, slog.New(slog.DiscardHandler), s.Catalog); err != nil {
+		return o.store.WithNearby(ctx, c, err, s)
+	}
+	o.store.WarnOfNearby(ctx, c, s)
+	return nil
 }
 
 // stateOf returns the result of a backup's checks in one word. Every backup was verified when it was saved.
@@ -137,7 +165,7 @@ func (n newestJSON) print(w io.Writer) {
 	}
 	age := status.Age(time.Duration(b.AgeSeconds) * time.Second)
 	if n.Level == levelOK {
-		console.Printf(w, "  %s  the newest backup is %s old, and can be read\n", mark(w, status.Safe, levelOK), age)
+		console.Printf(w, "  %s  the newest backup is %s old, and the store delivers it\n", mark(w, status.Safe, levelOK), age)
 	}
 
 	encryption := "not encrypted"
