@@ -25,7 +25,10 @@ const (
 // String returns a phrase that follows "the backup is".
 func (m Mismatch) String() string {
 	return [...]string{
-		"encrypted and signed as configured", "not encrypted to the configured keys", "not signed with a configured key", "not encrypted",
+		AsConfigured:    "encrypted and signed as configured",
+		OtherRecipients: "not encrypted to exactly the configured keys",
+		Unsigned:        "not signed with a configured key",
+		Unencrypted:     "not encrypted",
 	}[m]
 }
 

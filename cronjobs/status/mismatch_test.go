@@ -47,7 +47,7 @@ func TestBackupsThatDifferFromTheConfiguration(t *testing.T) {
 	}{
 		{"init on an old store", "ppp.", time.Hour, "", ""},
 		{"keys were just configured", "ppp", time.Hour, "backup b2 in the store s3 is not encrypted" + saved, ""},
-		{"keys were just changed", "kk", time.Hour, "backup b1 in the store s3 is not encrypted to the configured keys" + saved, ""},
+		{"keys were just changed", "kk", time.Hour, "backup b1 in the store s3 is not encrypted to exactly the configured keys" + saved, ""},
 		{"the first backup with new keys", "kk.", time.Hour, "", ""},
 		{"one host got the new keys late", "kk.k.", time.Minute, "", ""},
 		{"a key was removed again, twice", ".k....kkk.", 12 * time.Hour, "", ""},
@@ -55,7 +55,8 @@ func TestBackupsThatDifferFromTheConfiguration(t *testing.T) {
 		{"it takes turns with the daemon", "pp.p.p.", time.Hour, "backup b5 in the store s3 is not encrypted" + saved, "b3 b5"},
 		{"it runs once a day", ".p....", 6 * time.Hour, "backup b1 in the store s3 is not encrypted" + saved, "b1"},
 		{"it has stopped", ".p.....", 6 * time.Hour, "", ""},
-		{"it has other keys", ".k.k.", time.Hour, "backup b3 in the store s3 is not encrypted to the configured keys" + saved, "b1 b3"},
+		{"it has other keys", ".k.k.", time.Hour,
+			"backup b3 in the store s3 is not encrypted to exactly the configured keys" + saved, "b1 b3"},
 		{"it does not sign", ".u.....", 24 * time.Hour, "backup b1 in the store s3 is not signed with a configured key" + saved, "b1"},
 	} {
 		t.Run(test.story, func(t *testing.T) {

@@ -196,7 +196,7 @@ var Situations = []Situation{
 		func(c *status.Cluster) { c.Stores[0].Expires = Now.Add(5 * day) }},
 	{"store behind", status.Danger, "the newest backups are not in the store local", func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:20] }},
 	{"unread entry", status.Warning, "1 entry in the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Unread = 1 }},
-	{"new keys", status.Warning, "is not encrypted to the configured keys: it was saved on node-a", func(c *status.Cluster) {
+	{"new keys", status.Warning, "is not encrypted to exactly the configured keys: it was saved on node-a", func(c *status.Cluster) {
 		eachBackup(c, func(b *status.Backup) { b.Mismatch, b.Writer = status.OtherRecipients, "on node-a by etcdha v0.9.0" })
 	}},
 	{"one disk", status.Warning, "one disk holds the only member and all backups", func(c *status.Cluster) {

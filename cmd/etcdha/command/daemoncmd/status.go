@@ -34,7 +34,7 @@ type statusOptions struct {
 // StatusCommand returns etcdha status.
 func StatusCommand() *cli.Command {
 	o := &statusOptions{maxAge: config.DefaultMaxAge}
-	o.store.IsWanted = o.asksForStore
+	o.store.IsWanted = asksForStore
 	return &cli.Command{
 		Name:  "status",
 		Usage: "show whether each cluster is safe, or whether a store has a recent backup",
@@ -67,11 +67,8 @@ func (o *statusOptions) setMaxAge(_ *cli.Context, value string) (err error) {
 }
 
 // asksForStore reports whether the user asks about a store, and not about the configured clusters. ETCDHA_STORE alone does not
-// replace a configuration, because the variable may be set for other commands.
-func (o *statusOptions) asksForStore(c *cmdline.Call) bool {
-	hasConfig := c.IsSet("config") || option.HasDefaultConfig()
-	return c.IsSet("store") && (c.IsTyped("store", "max-age") || !hasConfig)
-}
+// count, because a monitor whose configuration is missing must not turn green.
+func asksForStore(c *cmdline.Call) bool { return c.IsSet("store") && c.IsTyped("store", "max-age") }
 
 // verdictJSON is the JSON output of status for one cluster.
 type verdictJSON struct {
@@ -114,7 +111,7 @@ type reasonJSON struct {
 }
 
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
-	if o.asksForStore(c) {
+	if asksForStore(c) {
 		return printNewest(ctx, c, o)
 	}
 	if err := refuseStoreFlags(c); err != nil {
