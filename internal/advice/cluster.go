@@ -26,7 +26,8 @@ var selectors = []struct {
 	// These commands lack --cluster, or have etcdctl's switch of that name.
 	{command: named(`compact|defrag|(alarm|endpoint) \w+|member (defrag|list|move-leader|what-if)`), config: true, variable: true},
 
-	{command: named(`audit|topology|init --add-store URL|daemon --once [\w-]+|(member|restore|snapshot|storage) [\w-]+`), config: true, cluster: true},
+	{command: named(`init --add-store URL`), config: true, cluster: true},
+	{command: named(`audit|topology|daemon --once [\w-]+|(member|restore|snapshot|storage) [\w-]+`), config: true, cluster: true},
 }
 
 func named(commands string) *regexp.Regexp { return regexp.MustCompile(`^(` + commands + `)\b`) }
