@@ -7,6 +7,8 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -45,7 +47,7 @@ func (g localGuard) unguarded() uint64 {
 
 // findUnguarded returns the value of [status.Observation.Unguarded]. The settings on this host take precedence over the report of
 // this host's daemon, which may be a few seconds old.
-func (w *Worker) findUnguarded(ctx context.Context, daemons status.Daemons) (ids []string) {
+func (w *Worker) findUnguarded(ctx context.Context, o *membership.Observation, daemons status.Daemons) (ids []string) {
 	local := readLocalGuard(ctx, w.Log, &w.cluster)
 	if id := local.unguarded(); id != 0 {
 		ids = append(ids, fmt.Sprintf("%x", id))
@@ -56,5 +58,21 @@ func (w *Worker) findUnguarded(ctx context.Context, daemons status.Daemons) (ids
 			ids = append(ids, fmt.Sprintf("%x", d.Unguarded))
 		}
 	}
+
+	for _, m := range o.Listed() {
+		if uint64(m.ID) != local.member && isUnguardedPod(o, m) {
+			ids = append(ids, m.ID.String())
+		}
+	}
 	return ids
+}
+
+// isUnguardedPod reports whether a member is a static pod that would bootstrap a new cluster. kubelet restarts such a pod when its
+// manifest changes, so the flags of the running member are also those of its next start. That does not hold under systemd.
+func isUnguardedPod(o *membership.Observation, m *membership.Member) bool {
+	if m.Status == nil || !o.HasStackedPod(m.Name) {
+		return false
+	}
+	bootstraps, known := etcdflags.Bootstraps(m.Status.Flags)
+	return known && bootstraps
 }

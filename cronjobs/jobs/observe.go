@@ -184,7 +184,7 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 	seen.Findings = observed.Findings(slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)))
 	seen.Certificates = w.certificates(o)
 	seen.Daemons, seen.Failures = observed.Daemons(ctx, client, o, w.cluster.Name)
-	seen.Unguarded = w.findUnguarded(ctx, seen.Daemons)
+	seen.Unguarded = w.findUnguarded(ctx, o, seen.Daemons)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	return seen
 }

@@ -86,7 +86,7 @@ type Observation struct {
 	Failures []Failure
 
 	// Unguarded lists the IDs of the members that would bootstrap a new cluster on an empty disk, if "etcdha member guard" can
-	// prevent that. It covers this host and the hosts of the daemons.
+	// prevent that. It covers this host, the hosts of the daemons, and kubeadm's stacked members.
 	Unguarded []string
 
 	HasPlannedWork bool // an etcdha command is working on the members
