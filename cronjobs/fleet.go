@@ -122,7 +122,7 @@ func (j *job) status(now time.Time) status.Job {
 		j.nearby = slotsAround(j.Job, j.jitter, now)
 	}
 
-	s := status.Job{Name: j.Name, Schedule: j.Spec, Slots: j.Schedule, Next: j.nearby.next, Expected: j.nearby.expected,
+	s := status.Job{Name: j.Name, Schedule: j.Spec, Slots: j.Schedule, Jitter: j.jitter, Next: j.nearby.next, Expected: j.nearby.expected,
 		Running: j.runningSince, Attempt: j.attempt, ResultSince: j.resultSince, Rescheduled: j.isRescheduled()}
 	if zone := j.Schedule.Zone(); zone != nil {
 		s.Zone = zone.String()

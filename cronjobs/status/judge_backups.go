@@ -116,6 +116,7 @@ func (j *judgement) checkBackups() {
 	}
 
 	j.checkBackupAge()
+	j.checkLastSlot()
 	latest := j.Latest(Listed)
 	if j.Job(jobname.Snapshot) == nil {
 		j.add(Warning, "set a schedule for the snapshot job", "no backups are scheduled")

@@ -1,8 +1,10 @@
 package status
 
 import (
+	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -64,4 +66,33 @@ func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) 
 		j.addWithError(Warning, lastRun.Hint, lastRun.Error, "the last scheduled backup failed %s", Relative(lastRun.Finished, now))
 	}
 	return j.reasons
+}
+
+// startAllowance is how long after its scheduled time a backup may start. A pod must be pulled, or other clusters go first.
+const startAllowance = 15 * time.Minute
+
+// checkLastSlot adds a warning if the last scheduled backup has not arrived, although no failure is known. A run leaves no trace if
+// it never starts, hangs, or can write to no store.
+func (j *judgement) checkLastSlot() {
+	job := j.Job(jobname.Snapshot)
+	newest := j.Newest()
+	if job == nil || job.Slots == nil || newest == nil {
+		return
+	}
+
+	isFailing := j.Fails(job) || slices.ContainsFunc(j.Failures, func(f Failure) bool { return f.Job == job.Name })
+	isExplained := isFailing || j.isOverdueInAllStores() || j.anyStoreFails()
+	if isExplained {
+		return
+	}
+
+	usual := Period{newest.Started, newest.Finished}.Length()
+	due := j.now.Add(-job.Jitter - startAllowance - 2*usual)
+	if job.Slots.Between(later(newest.Started, j.Since), due, 1) > 0 {
+		hint := lines("read the log of the daemon or of the CronJob", j.manualRunHint(job.Name))
+		j.add(Warning, lines(hint, j.otherHostHint()), "the last scheduled backup has not arrived: the newest one is %s old",
+			Age(j.now.Sub(newest.Started)))
+		j.setBrief("the last scheduled backup has not arrived")
+		j.setTopic(finding.BackupOverdue)
+	}
 }

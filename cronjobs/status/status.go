@@ -301,6 +301,7 @@ type Job struct {
 	Schedule string // as written in the configuration file
 	Zone     string // time zone of the schedule; empty for an @every schedule
 	Slots    Slots  // the scheduled times; nil if unknown
+	Jitter   time.Duration // how long after a scheduled time the job starts
 	Next     time.Time
 
 	// Expected is the deadline that decides whether the job is overdue. It is the job's second most recent scheduled
