@@ -76,6 +76,9 @@ func (c *cluster) status(now time.Time) status.Cluster {
 	if c.isActive {
 		s.Failures = c.failures()
 	}
+	if c.reachErr != nil {
+		s.Unreached = c.reachErr.Error()
+	}
 
 	// Report the time without an active instance only if this instance takes part in the election. Otherwise, this instance
 	// cannot know whether another one is active.

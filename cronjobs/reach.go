@@ -98,7 +98,7 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 			return
 		}
 
-		hasChanged := c.noteReach(canSave, err != nil)
+		hasChanged := c.noteReach(canSave, err)
 		pause = c.untilNextCheck(reachPeriod)
 		if err != nil && c.mayRetry() {
 			pause = reachRetry
@@ -115,9 +115,12 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 	}
 }
 
-func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
+func (c *cluster) noteReach(canSave bool, err error) (hasChanged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	c.reachErr = err
+	hasFailed := err != nil
 
 	now := c.o.Now()
 	hasChanged = hasFailed == c.impaired.began.IsZero()

@@ -102,6 +102,7 @@ func JudgeOn(host string, c Cluster, now time.Time) Verdict {
 	j.checkDaemons()
 	j.checkOneDisk()
 	j.checkGuards()
+	j.checkReach()
 
 	causes := j.causes()
 
@@ -378,6 +379,14 @@ func (j *judgement) checkActiveDaemon() {
 		j.add(Danger, hint, "no daemon is running this cluster's jobs")
 		j.setKind(ReasonInactive)
 		j.setTopic(finding.DaemonInactive)
+	}
+}
+
+// checkReach adds a warning for a failed quick check, unless a problem is already known. The observation that names the cause can take
+// two minutes if a store hangs.
+func (j *judgement) checkReach() {
+	if j.Unreached != "" && len(j.reasons) == 0 {
+		j.addWithError(Warning, j.testConnectionHint(), j.Unreached, "a store or etcd has just failed to answer")
 	}
 }
 

@@ -50,6 +50,9 @@ type Cluster struct {
 
 	Emergency *Emergency
 
+	// Unreached is the error of this daemon's last quick check of the members and the stores, if that has failed.
+	Unreached string
+
 	Observation
 }
 

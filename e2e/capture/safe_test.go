@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -36,6 +37,8 @@ var breaks = []struct {
 	{"the store refuses new backups", refusing(http.MethodPut, "/snapshots/")},
 	{"the store refuses downloads of backups", refusing(http.MethodGet, "/db.zst")},
 	{"the store refuses captured changes", refusing(http.MethodPut, "/log/")},
+	{"the store hangs", (*safeStory).stallStore},
+	{"the store is gone", (*safeStory).loseBucket},
 	{"the signing key is gone", (*safeStory).loseSignKey},
 	{"the private key is another one", (*safeStory).replaceIdentity},
 	{"the member is frozen", (*safeStory).freezeMember},
@@ -228,6 +231,16 @@ func refusing(method, part string) func(*safeStory) func() {
 		}, nil)
 		return func() { s.proxy.Imitate(nil, nil) }
 	}
+}
+
+func (s *safeStory) stallStore() func() {
+	s.proxy.Plan(faultproxy.Fault{Kind: faultproxy.Stall, Times: -1})
+	return func() { s.proxy.Plan() }
+}
+
+func (s *safeStory) loseBucket() func() {
+	s.proxy.Imitate(func(*http.Request) (status int, code string) { return http.StatusNotFound, "NoSuchBucket" }, nil)
+	return func() { s.proxy.Imitate(nil, nil) }
 }
 
 func (s *safeStory) loseSignKey() func() {

@@ -36,6 +36,9 @@ var Situations = []Situation{
 	}},
 	{"wrong identity", status.Danger, "this host cannot verify or restore any backup",
 		func(c *status.Cluster) { c.KeyErr = "no key in identityFiles can decrypt the backups" }},
+	{"not reached", status.Warning, "has just failed to answer: store s3: timeout", func(c *status.Cluster) {
+		c.Unreached = "store s3: timeout"
+	}},
 	{"newest withheld", status.Warning, "the newest backup in s3 cannot be read: access denied", func(c *status.Cluster) {
 		c.Stores[0].Withheld = status.Withheld{ID: "newest", Err: "access denied", Since: c.Stores[0].Read}
 	}},
