@@ -121,17 +121,18 @@ func (r *recheck) begin(p plan) {
 	}
 }
 
-// pause waits before the next attempt of a run. It returns early if one of the cluster's health problems disappears.
-func (r *run) pause(ctx context.Context, d time.Duration) {
+// pause waits before the next attempt of a run. It returns early, with true, if one of the cluster's health problems disappears.
+func (r *run) pause(ctx context.Context, d time.Duration) (hasImproved bool) {
 	c := r.term.opened.cluster
 	if _, ok := r.term.opened.worker.(rechecker); !ok {
 		c.sleep(ctx, d)
-		return
+		return false
 	}
 
-	for left := d; left > 0; left -= recheckPeriod {
-		if !c.sleep(ctx, min(left, recheckPeriod)) || c.hasImproved(r.job) {
-			return
+	for left := d; left > 0 && c.sleep(ctx, min(left, recheckPeriod)); left -= recheckPeriod {
+		if c.hasImproved(r.job) {
+			return true
 		}
 	}
+	return false
 }

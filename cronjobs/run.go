@@ -152,7 +152,10 @@ func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 		if failure != nil && failure.IsLasting() {
 			c.notifyAttempt(r.job, c.withResult(r.record, err))
 		}
-		r.pause(limited, wait)
+		if hasImproved := r.pause(limited, wait); hasImproved {
+			// Failures during an outage raise no alert. If they outlast it, short pauses keep the alert from being late.
+			pause = firstPause / 2
+		}
 
 		var ok bool
 		leave, ok = c.enter(limited, r.job.Name)

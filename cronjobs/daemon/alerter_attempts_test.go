@@ -80,7 +80,7 @@ func TestAttemptsThatFailDuringPlannedWorkAreQuiet(t *testing.T) {
 	}
 }
 
-func TestAnUnreadableStoreWithACaptureIsOneAlert(t *testing.T) {
+func TestACaptureIntoAnUnreadableStoreAlertsBeforeTheDanger(t *testing.T) {
 	s, cp1, _, _ := newSite(t)
 	lastRead := s.now
 	s.change = s.failing(status.Failure{Store: "s3"})
@@ -90,5 +90,6 @@ func TestAnUnreadableStoreWithACaptureIsOneAlert(t *testing.T) {
 		}
 	}
 
+	s.run(90*time.Second, "cp1 failure capture")
 	s.run(20*time.Minute, "cp1 failure danger")
 }

@@ -23,6 +23,7 @@ func (v view) captureProblem(c status.Coverage) problem {
 	}
 	if v.keepsFailing(c) {
 		p.delay = 0
+		p.isSymptom = v.isDown()
 	}
 	if c.Err != "" {
 		p.Text += ": " + firstLine(c.Err)
@@ -34,10 +35,7 @@ func (v view) captureProblem(c status.Coverage) problem {
 	return p
 }
 
-// keepsFailing reports whether the failed attempts of a capture need an alert. An unreadable store gets an alert of its own instead.
-func (v view) keepsFailing(c status.Coverage) bool {
-	return v.isLasting(v.CaptureFailure(c.Store)) && !v.isUnreadable(c.Store)
-}
+func (v view) keepsFailing(c status.Coverage) bool { return v.isLasting(v.CaptureFailure(c.Store)) }
 
 func (v view) isUnreadable(store string) bool {
 	return slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.Name == store && s.Err != "" })
