@@ -253,11 +253,19 @@ func TestTheSuccessorOfAReplacedRunTellsTheRecovery(t *testing.T) {
 
 func TestARunThatIsStoppedBeforeItBeginsIsTold(t *testing.T) {
 	tell(t, "2026-03-10T09:00:00Z", func(w *world) {
-		w.ballot("c")
+		b := w.ballot("c")
+		c := named("c", w.job(jobname.Prune, "0 * * * *"))
 
-		_ = w.node("job", named("c", w.job(jobname.Prune, "0 * * * *"))).onceUntil(time.Minute, jobname.Prune)
+		_ = w.node("job", c).onceUntil(time.Minute, jobname.Prune)
+		w.until("10:00:00")
+		b.give("job")
+		expect.NoError(t, w.node("job", c).onceUntil(time.Minute, jobname.Prune))
 
-		expect.Contains(t, strings.Join(w.told(), "\n"), "09:01:00 job failure: c: prune was not run: ")
+		const stopped = "the run was stopped after 1 minute, before it had succeeded"
+		w.same("told", w.told(), []string{
+			"09:01:00 job failure: c: prune failed: " + stopped,
+			"10:00:00 job recovery: c: prune succeeds again (was: " + stopped + ")",
+		})
 	})
 }
 

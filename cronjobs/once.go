@@ -63,13 +63,37 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	}
 	defer o.worker.Close()
 
+	called := c.o.Now()
 	record, err = d.onceWithLock(ctx, o, j)
-	isStopped := ctx.Err() != nil && errors.Is(err, errInterrupted)
-	if hasBegun := !record.Started.IsZero(); hasBegun && isStopped && !d.o.StopsQuietly {
-		record = c.withResult(record, c.stoppedError(j, record.Started))
-		o.finishRun(ctx, j, record)
+
+	isStopped := err != nil && ctx.Err() != nil && record.Finished.IsZero()
+	if !isStopped || d.o.StopsQuietly {
+		return record, err
 	}
+
+	if record.Started.IsZero() {
+		record = o.recordOfWaitingRun(ctx, j, called)
+	}
+	record = c.withResult(record, c.stoppedError(j, record.Started))
+	o.finishRun(ctx, j, record)
 	return record, err
+}
+
+// stoppedReadTimeout limits how long a stopped run reads the job's history. A pod has only 30 seconds to exit.
+const stoppedReadTimeout = 3 * time.Second
+
+// recordOfWaitingRun returns the record of a run that was stopped before its first attempt, as while it waited for the lock.
+func (o *openCluster) recordOfWaitingRun(ctx context.Context, j *job, called time.Time) status.Record {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stoppedReadTimeout)
+	defer cancel()
+
+	_ = o.readLast(ctx, j) // without the history, the failure counts as new
+	j.isLoaded = true
+
+	c := o.cluster
+	now := c.o.Now()
+	j.skipReportedFailure(now)
+	return c.newRecord(j, planUnscheduled(j.last, now), called)
 }
 
 // stoppedError describes a run of [Daemon.Once] that was stopped from outside. It includes the error of the last failed attempt.
@@ -144,6 +168,9 @@ func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (reco
 	case ran:
 		return record, err
 	case ctx.Err() != nil:
+		if _, trouble := e.Trouble(); trouble != nil {
+			c.noteFailure(j, trouble) // so that the alert names the cause
+		}
 		err = fmt.Errorf("interrupted before it began: %w", ctx.Err())
 	case alarmed:
 		return record, c.alarmError(job)
@@ -245,9 +272,7 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	}
 
 	now := c.o.Now()
-	if j.last == nil || wasReportedToday(j.last, now) {
-		j.notifiedSlot = now
-	}
+	j.skipReportedFailure(now)
 
 	if err == nil && !c.awaitSlot(ctx, j, slot(now)) {
 		return status.Record{}, fmt.Errorf("%w before it began", errInterrupted)
@@ -270,10 +295,11 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	return t.runSlot(ctx, j, p, leave)
 }
 
-// wasReportedToday reports whether the last run finished today (in UTC) and left no undelivered event. If so, a job
-// that keeps failing needs no further event today.
-func wasReportedToday(last *status.Record, now time.Time) bool {
-	return !last.Undelivered && !now.Truncate(reminderPeriod).After(last.Finished)
+// skipReportedFailure keeps a single run from sending a reminder if the last run finished today (in UTC), and left no undelivered event.
+func (j *job) skipReportedFailure(now time.Time) {
+	if j.last == nil || !j.last.Undelivered && !now.Truncate(reminderPeriod).After(j.last.Finished) {
+		j.notifiedSlot = now
+	}
 }
 
 // awaitSlot waits until the planned start of a run, without blocking other jobs. A run may not start before the previous run's

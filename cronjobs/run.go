@@ -65,9 +65,8 @@ func (t *term) run(ctx context.Context, j *job) bool {
 func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
 	c := t.opened.cluster
 	now := c.o.Now()
-	r := &run{term: t, job: j, deadline: now.Add(j.Deadline), isForChange: p.isForChange, record: status.Record{
-		Format: 1, Cluster: c.config.Name, Job: j.Name, Slot: p.slot, Started: wallTime(now), Missed: p.missed,
-		Instance: c.o.Instance, Unlocked: t.lock.Unlocked, Etcdha: c.o.Version, Schedule: j.schedule()}}
+	r := &run{term: t, job: j, deadline: now.Add(j.Deadline), isForChange: p.isForChange, record: c.newRecord(j, p, now)}
+	r.record.Unlocked = t.lock.Unlocked
 	if next := j.Schedule.Next(p.slot); !next.IsZero() {
 		r.nextSlotAt = next.Add(j.jitter)
 	}
@@ -98,6 +97,14 @@ func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (statu
 		signal(c.observeNow)
 	}
 	return r.record, err
+}
+
+// newRecord returns the record of a run that has no result yet.
+func (c *cluster) newRecord(j *job, p plan, started time.Time) status.Record {
+	return status.Record{
+		Format: 1, Cluster: c.config.Name, Job: j.Name, Slot: p.slot, Started: wallTime(started), Missed: p.missed,
+		Instance: c.o.Instance, Etcdha: c.o.Version, Schedule: j.schedule(),
+	}
 }
 
 // withResult returns the record of a run that ends now. err is nil if the run has passed.

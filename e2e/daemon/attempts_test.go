@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -131,7 +132,10 @@ func TestAStoppedSingleRunAlerts(t *testing.T) {
 	run := e2etest.StartEtcdha(t, e2etest.With([]string{"daemon", "--config", config, "--once", "snapshot"}, e2etest.BriefLease...)...)
 	wait.Until(t, "status shows the first attempt", statusSays(t, config, "snapshot failed", true))
 
-	run.AskToEnd()
+	for range 50 { // timeout(1) sends its signal twice, and the second one must not end the run before its alert
+		_ = run.Cmd.Process.Signal(syscall.SIGTERM)
+		time.Sleep(200 * time.Microsecond)
+	}
 	<-run.Ended
 
 	expect.Equal(t, "exit code", run.Cmd.ProcessState.ExitCode(), 130)
