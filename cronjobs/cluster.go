@@ -104,7 +104,7 @@ type observations struct {
 
 // fitness records the failures that decide whether this instance should leave a cluster to another instance.
 type fitness struct {
-	reachErr error // the result of the last check
+	reachErr error         // the result of the last check
 	impaired failureStreak // checks that reached no member, or failed to read at least one store
 	cutOff   failureStreak // checks that reached no member, or could read no store at all
 

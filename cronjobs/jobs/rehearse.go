@@ -29,7 +29,7 @@ func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error)
 		if _, err := v.listChecked(ctx); err != nil {
 			return "", err
 		}
-		b, err := w.latest(ctx, v)
+		b, err := w.chooseToRehearse(ctx, run, v)
 		if err != nil {
 			return "", err
 		}
@@ -42,6 +42,20 @@ func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error)
 		changes, err := w.rehearseChanges(ctx, run, v, b)
 		return summary + changes, err
 	})
+}
+
+// chooseToRehearse returns the newest backup. A retry keeps the earlier choice while that backup exists, because only its report may
+// have failed.
+func (w *Worker) chooseToRehearse(ctx context.Context, run cronjobs.Run, v *openedStore) (*snapshot.Backup, error) {
+	b, err := cronjobs.Step(run, v.step("choose", snapshot.Latest), func() (*snapshot.Backup, error) { return w.latest(ctx, v) })
+	if err != nil || run.Attempt <= 1 {
+		return b, err
+	}
+
+	if gone, err := v.Gone(ctx, b); !gone {
+		return b, err
+	}
+	return w.latest(ctx, v)
 }
 
 // rehearseOnce rehearses the latest backup, unless an earlier attempt has done so.

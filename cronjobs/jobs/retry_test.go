@@ -83,6 +83,23 @@ func TestARetryOnlySavesTheRefusedReports(t *testing.T) {
 	}
 }
 
+func TestARetryRehearsesNoNewerBackup(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "local")
+	first := w.save(1)[0]
+	store := w.refuseWrites("local")
+	attempt := w.attempts(jobname.Rehearse)
+	expect.ErrorIs(t, attempt(), errRefused)
+
+	store.isRefusing.Store(false)
+	w.save(1)
+	store.downloads.Store(0)
+	expect.NoError(t, attempt())
+
+	expect.Equal(t, "downloads of the retry", store.downloads.Load(), 0)
+	expect.Equal(t, "reports of the first backup", len(w.reports("local", first)), 1)
+}
+
 func TestARetryNamesDamageWithoutReadingItAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")

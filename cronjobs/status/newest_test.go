@@ -27,10 +27,10 @@ func TestAScheduledBackupThatHasNotArrived(t *testing.T) {
 		ago, jitter, takes time.Duration
 		isMissing          bool
 	}{
-		"it was due long ago":       {ago: 20 * time.Minute, isMissing: true},
-		"it may still start":        {ago: 10 * time.Minute},
-		"its jitter delays it":      {ago: 20 * time.Minute, jitter: 10 * time.Minute},
-		"backups take long":         {ago: 20 * time.Minute, takes: 5 * time.Minute},
+		"it was due long ago":        {ago: 20 * time.Minute, isMissing: true},
+		"it may still start":         {ago: 10 * time.Minute},
+		"its jitter delays it":       {ago: 20 * time.Minute, jitter: 10 * time.Minute},
+		"backups take long":          {ago: 20 * time.Minute, takes: 5 * time.Minute},
 		"the newest backup followed": {ago: 30 * time.Minute},
 	} {
 		c := statustest.Healthy("production")

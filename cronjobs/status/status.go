@@ -301,9 +301,9 @@ type Slots interface {
 // Job is a job of a cluster.
 type Job struct {
 	Name     jobname.Name
-	Schedule string // as written in the configuration file
-	Zone     string // time zone of the schedule; empty for an @every schedule
-	Slots    Slots  // the scheduled times; nil if unknown
+	Schedule string        // as written in the configuration file
+	Zone     string        // time zone of the schedule; empty for an @every schedule
+	Slots    Slots         // the scheduled times; nil if unknown
 	Jitter   time.Duration // how long after a scheduled time the job starts
 	Next     time.Time
 
