@@ -305,3 +305,16 @@ func TestARetryRepeatsOnlyTheStepsThatMayStillPass(t *testing.T) {
 		expect.Equal(t, "calls in two runs", calls, map[string]int{"passed": 2, "damaged": 2, "refused": 6})
 	})
 }
+
+func TestAWatchedRunStopsQuietly(t *testing.T) {
+	tell(t, "2026-03-10T09:00:00Z", func(w *world) {
+		w.do = takes(time.Hour)
+		n := w.node("init", named("c", w.job(jobname.Snapshot, "0 * * * *")))
+		n.o.StopsQuietly = true
+
+		expect.ErrorIs(t, n.onceUntil(45*time.Second, jobname.Snapshot), errInterrupted)
+
+		expect.Equal(t, "events", len(w.told()), 0)
+		expect.Equal(t, "records", len(w.kept), 0)
+	})
+}

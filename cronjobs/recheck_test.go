@@ -107,3 +107,26 @@ func TestFixedWarningDisappearsFromTheAudit(t *testing.T) {
 		}
 	})
 }
+
+// The pauses have grown to minutes during an outage. The job still fails after it, which must be known a minute later.
+func TestRetriesSpeedUpAfterAnOutage(t *testing.T) {
+	tell(t, "2026-03-10T03:59:00Z", func(w *world) {
+		var isOver atomic.Bool
+		var attemptsAfter atomic.Int32
+		w.quorum = isOver.Load
+		w.do = func(context.Context, string, Run) (string, error) {
+			if isOver.Load() {
+				attemptsAfter.Add(1)
+			}
+			return "", errors.New("refused")
+		}
+		n := w.startProbing(jobname.Verify, func() bool { return false })
+		defer n.stop()
+
+		w.until("04:06:00")
+		isOver.Store(true)
+		w.until("04:08:30")
+
+		expect.Equal(t, "attempts after the outage", attemptsAfter.Load(), 4)
+	})
+}
