@@ -8,10 +8,10 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// Hint prepares a hint about the named cluster for display. If the configuration has several clusters, the commands in the
-// result select that cluster.
+// Hint prepares a hint about the named cluster for display. If the user has named the configuration, or it has several
+// clusters, the commands in the result select that cluster.
 func (f *Fleet) Hint(cluster, hint string) string {
-	if len(f.Clusters) < 2 {
+	if len(f.Clusters) < 2 && !f.Config.IsNamed {
 		return hint
 	}
 	return advice.ForCluster(hint, f.Config.File, cluster)

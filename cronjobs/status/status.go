@@ -22,8 +22,9 @@ type Fleet struct {
 
 // Config is the state of the configuration.
 type Config struct {
-	File   string
-	Loaded time.Time // when the configuration in use was read
+	File    string
+	IsNamed bool      // the user has named File on the command line
+	Loaded  time.Time // when the configuration in use was read
 
 	// Err explains why a newer configuration was rejected. It is empty if no configuration was rejected.
 	Err string

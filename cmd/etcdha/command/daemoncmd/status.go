@@ -125,6 +125,8 @@ func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	if err != nil {
 		return err
 	}
+
+	fleet.Config.IsNamed = c.IsTyped("config")
 	return report(c.Stdout, fleet, &o.format)
 }
 
