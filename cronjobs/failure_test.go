@@ -318,3 +318,14 @@ func TestAWatchedRunStopsQuietly(t *testing.T) {
 		expect.Equal(t, "records", len(w.kept), 0)
 	})
 }
+
+func TestTheWaitForEtcdCountsTowardTheAlert(t *testing.T) {
+	tell(t, "2026-03-10T09:00:00Z", func(w *world) {
+		w.do = failsBetween("09:00:00", "23:00:00")
+		w.ballot("c").fails(errors.New("connection refused"))
+
+		_ = w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).onceUntil(10*time.Minute, jobname.Snapshot)
+
+		w.same("told", w.told(), []string{"09:01:00 job failure: c: snapshot failed: refused"})
+	})
+}

@@ -160,6 +160,13 @@ func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (reco
 		stop() // leave the election, because this instance needs to be active only once
 	})
 
+	// The time without etcd counts toward the alert, which then names the cause.
+	if since, trouble := e.Trouble(); trouble != nil && !ran {
+		c.mu.Lock()
+		j.failure = addAttempt(nil, trouble, since)
+		c.mu.Unlock()
+	}
+
 	wasInterrupted := ran && errors.Is(err, errInterrupted)
 	switch why := lockError(e, holder, j); {
 	case wasInterrupted && !job.Traits().NeedsLock && ctx.Err() == nil:
@@ -168,9 +175,6 @@ func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (reco
 	case ran:
 		return record, err
 	case ctx.Err() != nil:
-		if _, trouble := e.Trouble(); trouble != nil {
-			c.noteFailure(j, trouble) // so that the alert names the cause
-		}
 		err = fmt.Errorf("interrupted before it began: %w", ctx.Err())
 	case alarmed:
 		return record, c.alarmError(job)
@@ -183,7 +187,7 @@ func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (reco
 }
 
 // lockTimeout limits how long a snapshot waits for the election lock, which is unavailable while etcd has no quorum.
-const lockTimeout = 2 * time.Minute
+const lockTimeout = status.AlertAfter
 
 // stopOnPermanentError calls the given function if the election lock can never be taken, for example because a file is missing.
 func stopOnPermanentError(ctx context.Context, e Elector, stop func()) {

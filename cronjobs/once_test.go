@@ -267,7 +267,7 @@ func TestOnceWithoutQuorum(t *testing.T) {
 		if _, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot); err != nil {
 			t.Errorf("Once: %v", err)
 		}
-		w.same("tries", w.tries(jobname.Snapshot), []string{"09:02:07 for 09:02 by job"})
+		w.same("tries", w.tries(jobname.Snapshot), []string{"09:01:07 for 09:01 by job"})
 		if !w.acts[0].run.Beside {
 			t.Error("Beside is false, although the lock is unavailable")
 		}
