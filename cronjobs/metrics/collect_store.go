@@ -9,7 +9,7 @@ func (s *scrape) store(c *status.Cluster, st *status.Store) {
 	s.at(storeRead, st.Read, c.Name, st.Name)
 	// Omit storeUp if the last read of the store succeeded but is too old to rely on.
 	if st.Err != "" || st.InSight(s.now) {
-		s.put(storeUp, boolValue(st.Err == ""), c.Name, st.Name)
+		s.put(storeUp, boolValue(st.Err == "" && st.Withheld.Err == ""), c.Name, st.Name)
 	}
 	s.at(storeExpiry, st.Expires, c.Name, st.Name)
 	if t := st.Tampering; t.Searched || t.Backups > 0 {

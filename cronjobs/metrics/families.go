@@ -80,7 +80,7 @@ var (
 
 // Metrics of each store of a cluster. Emergency backups and damaged backups do not count as the newest backup.
 var (
-	storeUp   = gauge("store_up", "1 if the last read of the store succeeded.", "cluster", "store")
+	storeUp   = gauge("store_up", "1 if the last read of the store and of its newest backup succeeded.", "cluster", "store")
 	storeRead = gauge("store_last_read_timestamp_seconds", "When the store was last read successfully.", "cluster", "store")
 	backupAt  = gauge("backup_last_success_timestamp_seconds",
 		"Start time of the newest backup, or 0 if none is known.", "cluster", "store")
@@ -115,7 +115,7 @@ var (
 // Metrics of the continuous capture of changes into a store.
 var (
 	captureBehind = gauge("capture_behind",
-		"1 if the capture lags by over 2 minutes, has a permanent error, or did not start within 5 minutes.", "cluster", "store")
+		"1 if the capture lags by over 2 minutes (90 s without an active daemon), has a permanent error, or did not start within 5 minutes.", "cluster", "store")
 	captureLoss     = gauge("capture_loss_seconds", "A restore now would lose at most this many seconds of writes.", "cluster", "store")
 	captureComplete = gauge("capture_complete_timestamp_seconds", "Time up to which all changes are captured.", "cluster", "store")
 	captureSince    = gauge("capture_since_timestamp_seconds",

@@ -149,7 +149,7 @@ var onThePage = []string{
 }
 
 // passing has the situations that do not last.
-var passing = []string{"fresh start", "handover", "all stores down for a moment"}
+var passing = []string{"fresh start", "handover", "all stores down for a moment", "not reached"}
 
 // situation is a test for promtool: the metrics of an hour, and the expected alerts.
 type situation struct {

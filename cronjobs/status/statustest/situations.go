@@ -43,7 +43,9 @@ var Situations = []Situation{
 		c.Stores[0].Withheld = status.Withheld{ID: "newest", Err: "access denied", Since: c.Stores[0].Read}
 	}},
 	{"newest long withheld", status.Danger, "the newest backup in s3 cannot be read", func(c *status.Cluster) {
-		c.Stores[0].Withheld = status.Withheld{ID: "newest", Err: "access denied", Since: c.Stores[0].Read.Add(-time.Minute)}
+		eachStore(c, func(s *status.Store) {
+			s.Withheld = status.Withheld{ID: "newest", Err: "access denied", Since: s.Read.Add(-time.Minute)}
+		})
 	}},
 	{"overdue", status.Danger, "the backup is overdue: the newest one is 9 hours old", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Backups = s.Backups[:len(s.Backups)-9] })
