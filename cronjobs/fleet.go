@@ -126,7 +126,8 @@ func (j *job) status(now time.Time) status.Job {
 	}
 
 	s := status.Job{Name: j.Name, Schedule: j.Spec, Slots: j.Schedule, Jitter: j.jitter, Next: j.nearby.next, Expected: j.nearby.expected,
-		Running: j.runningSince, Attempt: j.attempt, ResultSince: j.resultSince, Rescheduled: j.isRescheduled()}
+		Running: j.runningSince, Attempt: j.attempt, ResultSince: j.resultSince, Rescheduled: j.isRescheduled(),
+		HasNewSchedule: j.hasNewSchedule()}
 	if zone := j.Schedule.Zone(); zone != nil {
 		s.Zone = zone.String()
 	}

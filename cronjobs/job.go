@@ -92,8 +92,11 @@ func (j *job) schedule() string {
 // Such a job waits for its next scheduled time, and does not make up for times that have already passed. Suppose that a user
 // edits a nightly schedule at noon. Without this rule, last night's run would seem to be missing, and a defragmentation would
 // start at once. Other jobs do not disturb the cluster, so they need not wait.
-func (j *job) isRescheduled() bool {
-	return j.Name == jobname.Defrag && j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
+func (j *job) isRescheduled() bool { return j.Name == jobname.Defrag && j.hasNewSchedule() }
+
+// hasNewSchedule reports whether the job's schedule has changed since its last run. The cluster's mu must be held.
+func (j *job) hasNewSchedule() bool {
+	return j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
 }
 
 // mergeRecords updates the job with what was read from the stores. last is the newest stored record, from [Records.Last]. found

@@ -72,7 +72,7 @@ func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) 
 const startAllowance = 15 * time.Minute
 
 // checkLastSlot adds a warning if the last scheduled backup has not arrived, although no failure is known. A run leaves no trace if
-// it never starts, hangs, or can write to no store.
+// it never starts, or can write to no store.
 func (j *judgement) checkLastSlot() {
 	job := j.Job(jobname.Snapshot)
 	newest := j.Newest()
@@ -82,7 +82,7 @@ func (j *judgement) checkLastSlot() {
 
 	isFailing := j.Fails(job) || slices.ContainsFunc(j.Failures, func(f Failure) bool { return f.Job == job.Name })
 	isExplained := isFailing || j.isOverdueInAllStores() || j.anyStoreFails()
-	if isExplained {
+	if isExplained || job.HasNewSchedule || !job.Running.IsZero() {
 		return
 	}
 

@@ -25,9 +25,12 @@ func (s oneSlot) Between(a, b time.Time, _ int) int {
 func TestAScheduledBackupThatHasNotArrived(t *testing.T) {
 	for name, test := range map[string]struct {
 		ago, jitter, takes time.Duration
-		isMissing          bool
+		isNew, isMissing   bool
+		running            time.Time
 	}{
 		"it was due long ago":        {ago: 20 * time.Minute, isMissing: true},
+		"the schedule is new":        {ago: 20 * time.Minute, isNew: true},
+		"it still runs":              {ago: 20 * time.Minute, running: statustest.Now.Add(-20 * time.Minute)},
 		"it may still start":         {ago: 10 * time.Minute},
 		"its jitter delays it":       {ago: 20 * time.Minute, jitter: 10 * time.Minute},
 		"backups take long":          {ago: 20 * time.Minute, takes: 5 * time.Minute},
@@ -36,6 +39,7 @@ func TestAScheduledBackupThatHasNotArrived(t *testing.T) {
 		c := statustest.Healthy("production")
 		job := c.Job(jobname.Snapshot)
 		job.Slots, job.Jitter = oneSlot(statustest.Now.Add(-test.ago)), test.jitter
+		job.HasNewSchedule, job.Running = test.isNew, test.running
 		c.Newest().Finished = c.Newest().Started.Add(test.takes)
 
 		v := status.Judge(c, statustest.Now)

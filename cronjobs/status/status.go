@@ -324,6 +324,9 @@ type Job struct {
 
 	// Rescheduled is true if the schedule has changed and the job is waiting for its first run on the new schedule.
 	Rescheduled bool
+
+	// HasNewSchedule is true if the schedule has changed since the last run, so its past times were never due.
+	HasNewSchedule bool
 }
 
 // Kinds of failure in a [Record].
