@@ -14,7 +14,7 @@ func (f *Fleet) Hint(cluster, hint string) string {
 	if len(f.Clusters) < 2 && !f.Config.IsNamed {
 		return hint
 	}
-	return advice.ForCluster(hint, f.Config.File, cluster)
+	return advice.ForCluster(hint, f.Config.File, cluster, f.Config.IsNamed)
 }
 
 // Hints that several reasons share.

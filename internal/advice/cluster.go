@@ -34,11 +34,13 @@ func named(commands string) *regexp.Regexp { return regexp.MustCompile(`^(` + co
 
 // ForCluster makes the etcdha commands in a hint select one of the clusters in a configuration file.
 //
+// isNamed is true if the user has named the file, so that a command would not find it by itself.
+//
 // The flags go directly after a command's name, because it is hard to tell where a command ends inside a sentence.
-func ForCluster(hint, file, cluster string) string {
+func ForCluster(hint, file, cluster string, isNamed bool) string {
 	parts := strings.Split(hint, program)
 	for i := 1; i < len(parts); i++ {
-		parts[i] = selectCluster(parts[i], file, cluster)
+		parts[i] = selectCluster(parts[i], file, cluster, isNamed)
 	}
 	return strings.Join(parts, "")
 }
@@ -46,7 +48,7 @@ func ForCluster(hint, file, cluster string) string {
 const program = "etcdha "
 
 // selectCluster takes the text that follows the program's name, and returns it with that name and the selection of the cluster.
-func selectCluster(rest, file, cluster string) string {
+func selectCluster(rest, file, cluster string, isNamed bool) string {
 	for _, s := range selectors {
 		name := s.command.FindString(rest)
 		if name == "" {
@@ -55,7 +57,8 @@ func selectCluster(rest, file, cluster string) string {
 
 		line, _, _ := strings.Cut(rest, "\n")
 		command := program + name
-		if s.config && !strings.Contains(line, " --config ") {
+		needsFile := s.config || s.cluster && isNamed
+		if needsFile && !strings.Contains(line, " --config ") {
 			command += " --config " + text.Quote(file)
 		}
 		if s.cluster && !strings.Contains(line, " --cluster ") {

@@ -21,7 +21,8 @@ func TestForCluster(t *testing.T) {
 		{"etcdha audit\nor add --cluster NAME", "etcdha audit --config /c --cluster b\nor add --cluster NAME"},
 		{"etcdha recovers it; run etcdha daemon without --once", "etcdha recovers it; run etcdha daemon without --once"},
 	} {
-		expect.Equal(t, c.hint, ForCluster(c.hint, "/c", "b"), c.want)
+		expect.Equal(t, c.hint, ForCluster(c.hint, "/c", "b", false), c.want)
 	}
-	expect.Equal(t, "a path with a space", ForCluster("etcdha status", "/my file", "b"), "etcdha status --config '/my file'")
+	expect.Equal(t, "a named file", ForCluster("etcdha recover", "/c", "b", true), "etcdha recover --config /c --cluster b")
+	expect.Equal(t, "a path with a space", ForCluster("etcdha status", "/my file", "b", false), "etcdha status --config '/my file'")
 }

@@ -30,7 +30,7 @@ func namesCommand(t *testing.T, problem, hint string) {
 	for _, command := range found {
 		if command[1] == "etcdha" {
 			parses(t, problem, command[0])
-			parses(t, problem, advice.ForCluster(command[0], "etcdha.yaml", "production"))
+			parses(t, problem, advice.ForCluster(command[0], "etcdha.yaml", "production", false))
 		}
 	}
 }
@@ -46,7 +46,7 @@ func TestCommandsAcceptTheSelectionOfACluster(t *testing.T) {
 			}
 			check(line, c.Subcommands)
 
-			selected := advice.ForCluster(line, "etcdha.yaml", "production")
+			selected := advice.ForCluster(line, "etcdha.yaml", "production", false)
 			for _, flag := range []string{"config", "cluster"} {
 				takesValue := func(f cli.Flag) bool { return f.Names()[0] == flag && cmdline.TakesValue(f) }
 				if strings.Contains(selected, " --"+flag+" ") && !slices.ContainsFunc(c.Flags, takesValue) {
