@@ -133,7 +133,7 @@ func TestWaitingOnceDoesNotDelayOtherClusters(t *testing.T) {
 	})
 }
 
-// If it is interrupted while it waits for its second, it says that nothing was done.
+// If it is interrupted while it waits for its second, it makes no attempt, and records that the run was stopped.
 func TestOnceInterruptedWhileWaiting(t *testing.T) {
 	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
 		n := w.node("job", named("c", w.job(jobname.Verify, "0 * * * *")))
@@ -145,7 +145,7 @@ func TestOnceInterruptedWhileWaiting(t *testing.T) {
 		_, err := n.Once(ctx, "c", jobname.Verify)
 		expect.ErrorIs(t, err, errInterrupted)
 		expect.Equal(t, "number of tries", len(w.acts), 1)
-		expect.Equal(t, "number of records", len(w.kept), 1)
+		expect.Equal(t, "number of records", len(w.kept), 2)
 	})
 }
 

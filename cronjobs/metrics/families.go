@@ -115,7 +115,8 @@ var (
 // Metrics of the continuous capture of changes into a store.
 var (
 	captureBehind = gauge("capture_behind",
-		"1 if the capture lags by over 2 minutes (90 s without an active daemon), has a permanent error, or did not start within 5 minutes.", "cluster", "store")
+		"1 if the capture lags by over 2 minutes (90 s without an active daemon), has a permanent error, or did not start within 5 minutes.",
+		"cluster", "store")
 	captureLoss     = gauge("capture_loss_seconds", "A restore now would lose at most this many seconds of writes.", "cluster", "store")
 	captureComplete = gauge("capture_complete_timestamp_seconds", "Time up to which all changes are captured.", "cluster", "store")
 	captureSince    = gauge("capture_since_timestamp_seconds",
