@@ -47,5 +47,5 @@ func TestStatusWithADirectoryOnEachHost_long(t *testing.T) {
 	for _, name := range objects {
 		expect.NoError(t, os.Truncate(name, 100))
 	}
-	awaitStatus(13, "reports a problem with its backups")
+	awaitStatus(13, "verify failed")
 }
