@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 )
 
 // Members listen on ports between firstPort and lastPort. This is below the range for outgoing connections, which starts at
@@ -40,17 +41,26 @@ func FreePorts(n int) (ports []int, release func(), err error) {
 
 // reserve binds the UDP port, and checks that the TCP port with the same number is free.
 func reserve(port int) (net.PacketConn, error) {
-	address := fmt.Sprintf("127.0.0.1:%d", port)
-	c, err := net.ListenPacket("udp", address)
+	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
+	c, err := net.ListenPacket("udp", address.String())
 	if err != nil {
 		return nil, err
 	}
 
-	l, err := net.Listen("tcp", address)
+	l, err := net.ListenTCP("tcp", address)
 	if err != nil {
 		_ = c.Close()
 		return nil, err
 	}
-	_ = l.Close()
+	stopListening(l)
 	return c, nil
+}
+
+// stopListening frees the port at once. Close alone would not: a child process that has forked, but has not called exec yet, holds a
+// copy of the socket, which would go on listening.
+func stopListening(l *net.TCPListener) {
+	if socket, err := l.SyscallConn(); err == nil {
+		_ = socket.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+	}
+	_ = l.Close()
 }
