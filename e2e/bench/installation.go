@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -31,7 +32,8 @@ type installation struct {
 	*tools
 	member  *member
 	meter   *meter
-	file    string // the configuration
+	metered gateway // the S3 server, with the address of the meter
+	file    string  // the configuration
 	cluster config.Cluster
 	ahead   atomic.Int64 // how far the clock of its workers is ahead, as a time.Duration
 }
@@ -56,13 +58,16 @@ func (t *tools) withInstallation(ctx context.Context, isLocked bool, ages []time
 		return err
 	}
 	defer in.meter.Close()
+	in.metered = *g
+	in.metered.endpoint = in.meter.URL
+
 	in.member, err = startMember(ctx, t.o, dir, shape{keys: 100, valueSize: changeSize})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, in.member.close()) }()
 
-	if err := in.initialize(ctx, *g, isLocked); err != nil {
+	if err := in.initialize(ctx, isLocked); err != nil {
 		return err
 	}
 	if err := in.addBackups(ctx, ages); err != nil {
@@ -71,14 +76,18 @@ func (t *tools) withInstallation(ctx context.Context, isLocked bool, ages []time
 	return f(in)
 }
 
-func (in *installation) initialize(ctx context.Context, g gateway, isLocked bool) error {
-	g.endpoint = in.meter.URL
-	store := g.url("etcd") + "&ca-file=" + g.caFile
+// storeURL returns the URL of a store in the metered bucket.
+func (in *installation) storeURL(prefix string) string {
+	return in.metered.url(prefix) + "&ca-file=" + in.metered.caFile
+}
+
+func (in *installation) initialize(ctx context.Context, isLocked bool) error {
+	store := in.storeURL("etcd")
 	if isLocked {
 		store += "&lock-mode=COMPLIANCE&lock-for=30d"
 	}
 	command := []string{in.etcdha, "init", "--store", store, "--config", in.file, "--recovery-key", in.file + ".key"}
-	if _, err := in.run(ctx, nil, job{steps: []pipeline{{append(command, in.member.connectionFlags()...)}}, env: g.env()}); err != nil {
+	if _, err := in.runLine(ctx, append(command, in.member.connectionFlags()...)); err != nil {
 		return err
 	}
 	file, err := config.Read(in.file, config.Options{})
@@ -88,7 +97,7 @@ func (in *installation) initialize(ctx context.Context, g gateway, isLocked bool
 	return err
 }
 
-// addBackups copies the first backup to earlier times. Each copy has the four objects of a backup of a kubeadm node. Every fifth has
+// addBackups copies the first backup to earlier times. Each copy has the five objects of a backup of a kubeadm node. Every fifth has
 // a report, as under the jobs of init.
 func (in *installation) addBackups(ctx context.Context, ages []time.Duration) error {
 	in.o.progress("storing %d backups", len(ages))
@@ -112,6 +121,11 @@ func (in *installation) addBackups(ctx context.Context, ages []time.Duration) er
 		return err
 	}
 
+	key, err := snapshot.ReadSignKey(in.cluster.Encryption.SignKeyFile)
+	if err != nil {
+		return err
+	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i, age := range ages {
@@ -120,6 +134,7 @@ func (in *installation) addBackups(ctx context.Context, ages []time.Duration) er
 		at := m.Started.Format("20060102T150405Z")
 		m.ID = at + m.ID[len(at):]
 		objects := map[string][]byte{m.Stored.Name: data, "files.tar.zst.age": {0}, "runbook.md": {0}, "manifest.json": asRecord(m)}
+		objects["manifest.sig"] = ed25519.Sign(key, objects["manifest.json"])
 		if name := "reports/" + at + "-stored-verification.json"; i%5 == 0 {
 			objects[name] = asRecord(snapshot.Report{
 				Format: snapshot.Format, Backup: m.ID, Kind: snapshot.ReportVerification, Name: name, Time: m.Finished, Passed: true,

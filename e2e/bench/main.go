@@ -92,7 +92,8 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
 	flags.StringVar(&o.only, "only", "",
-		"measure only this part: backup, free-pages, replay, capture, salvage, status, bill, service, outage or members")
+		"measure only this part: backup, free-pages, replay, capture, salvage, status, round-trips, bill, service, hosts-off, "+
+			"outage or members")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
 	flags.StringVar(&o.baseline, "baseline", "", "another build of etcdha, with which the part free-pages compares this one")
@@ -144,20 +145,24 @@ type part struct {
 }
 
 var (
-	backupPart  = part{"backup", (*tools).measureBackup}
-	outagePart  = part{"outage", (*tools).measureOutage}
-	membersPart = part{"members", (*tools).measureMembers}
-	parts       = []part{
+	backupPart   = part{"backup", (*tools).measureBackup}
+	hostsOffPart = part{"hosts-off", (*tools).measureHostsOff}
+	outagePart   = part{"outage", (*tools).measureOutage}
+	membersPart  = part{"members", (*tools).measureMembers}
+	parts        = []part{
 		backupPart, {"free-pages", (*tools).measureFreePages},
 		{"replay", (*tools).measureReplay}, {"capture", (*tools).measureCapture}, {"salvage", (*tools).measureSalvage},
-		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, {"service", (*tools).measureService},
-		outagePart, membersPart,
+		{"status", (*tools).measureStatus}, {"round-trips", (*tools).measureRoundTrips},
+		{"bill", (*tools).measureBill}, {"service", (*tools).measureService},
+		hostsOffPart, outagePart, membersPart,
 	}
 )
 
-var errNoLab = errors.New("the parts outage and members run real nodes, and need root on Linux: see docs/lab.md")
+var errNoLab = errors.New("the parts hosts-off, outage and members make namespaces, and need root on Linux: see docs/lab.md")
 
-func needsLab(name string) bool { return name == outagePart.name || name == membersPart.name }
+func needsLab(name string) bool {
+	return name == hostsOffPart.name || name == outagePart.name || name == membersPart.name
+}
 
 func (o *options) wants(p part) bool {
 	isPossible := !needsLab(p.name) || o.canRunLab

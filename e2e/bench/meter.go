@@ -19,6 +19,7 @@ type request struct {
 	method string
 	key    string // or the prefix of a listing
 	isList bool
+	trip   int          // the round trip of a [lockstep] in which it passed, or 0
 	isPart bool         // the request has a Range header
 	body   atomic.Int64 // bytes
 	header atomic.Int64 // bytes
@@ -30,6 +31,8 @@ func (r *request) isOfLog() bool { return strings.Contains(r.key, "/log/") }
 type meter struct {
 	*httptest.Server
 	isFar atomic.Bool // if set, each request is delayed by [roundTrip]
+
+	lockstep atomic.Pointer[lockstep] // if set, each request passes through it
 
 	mu       sync.Mutex
 	requests []*request
@@ -48,16 +51,24 @@ func startMeter(g *gateway) (*meter, error) {
 		if m.isFar.Load() {
 			time.Sleep(roundTrip)
 		}
-		proxy.ServeHTTP(meteredResponse{w, m.record(r)}, r)
+
+		serve := func(trip int) { proxy.ServeHTTP(meteredResponse{w, m.record(r, trip)}, r) }
+		if l := m.lockstep.Load(); l != nil {
+			l.pass(serve)
+		} else {
+			serve(0)
+		}
 	}))
 	m.TLS, m.Config.ErrorLog = &tls.Config{Certificates: []tls.Certificate{cert}}, silent
 	m.StartTLS()
 	return m, nil
 }
 
-func (m *meter) record(r *http.Request) *request {
+func (m *meter) record(r *http.Request, trip int) *request {
 	one := &request{method: r.Method, key: r.URL.Path + "/" + r.URL.Query().Get("prefix"), isList: r.URL.Query().Has("prefix")}
 	one.isPart = r.Header.Get("Range") != ""
+	one.trip = trip
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.requests = append(m.requests, one)
