@@ -182,35 +182,6 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 	return s.result(fileErr)
 }
 
-// SaveTemporary takes a snapshot from a member and verifies it, as [Save] does, but keeps it only in the returned spool. It needs
-// room for one db in o.SpoolDir. The caller closes the spool.
-//
-// File, Out and Catalogs must not be set. Emergency has no effect: the snapshot does not become a backup.
-func SaveTemporary(ctx context.Context, o SaveOptions) (*Spool, error) {
-	if o.File != "" || o.Out != nil || len(o.Catalogs) > 0 {
-		return nil, fail.Usagef("a temporary snapshot cannot also be saved to a file, a writer or a store")
-	}
-
-	o.Out = io.Discard // the caller reads the spool in place of Out, and needs the same bytes
-	if err := o.checkAndSetDefaults(); err != nil {
-		return nil, err
-	}
-
-	s := &save{SaveOptions: o, started: o.Now()}
-	if err := s.prepare(ctx); err != nil {
-		return nil, err
-	}
-
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // releases the contexts that take derives
-
-	if _, err := s.take(ctx); err != nil { // without catalogs, it starts no uploads
-		s.cleanUp()
-		return nil, err
-	}
-	return s.spool, nil
-}
-
 // save holds the state of one call of [Save] or [SaveTemporary].
 type save struct {
 	SaveOptions
@@ -311,14 +282,23 @@ func (s *save) verify(ctx context.Context) error {
 		return err
 	}
 
-	if timeline, err := objects.ReadTimeline(ctx, s.verified.DB, nil); err == nil && len(s.Catalogs) > 0 {
-		// Ignore implausible times. A Kubernetes Lease can contain any time, but JSON can encode only the years 0 to 9999.
-		if _, since := timeline.Time(s.verified.Report.CompactRevision); since.Unix() > 0 && !since.After(s.started) {
-			s.since = since
-		}
+	if len(s.Catalogs) > 0 { // only a manifest records the time
+		s.readSince(ctx)
+	}
+	return ctx.Err() // compareLive does not report a cancellation as an error
+}
+
+// readSince sets s.since, if the snapshot has Kubernetes Leases.
+func (s *save) readSince(ctx context.Context) {
+	timeline, err := objects.ReadTimeline(ctx, s.verified.DB, nil)
+	if err != nil {
+		return
 	}
 
-	return ctx.Err() // compareLive does not report a cancellation as an error
+	// Ignore implausible times. A Kubernetes Lease can contain any time, but JSON can encode only the years 0 to 9999.
+	if _, since := timeline.Time(s.verified.Report.CompactRevision); since.Unix() > 0 && !since.After(s.started) {
+		s.since = since
+	}
 }
 
 func (s *save) compareLive(ctx context.Context) {

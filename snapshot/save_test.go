@@ -64,12 +64,12 @@ func TestSaveToOutput(t *testing.T) {
 func TestSaveTemporary(t *testing.T) {
 	e := newKubernetes(t)
 	s := newSaving(t, newSource(t, e), "")
-	spool := must.Get(etcdha.SaveTemporary(t.Context(), s.options))
+	db := must.Get(etcdha.SaveTemporary(t.Context(), s.options))
 
-	if got := must.Get(io.ReadAll(spool.Follow(t.Context()))); !bytes.Equal(got, e.Snapshot()) {
-		t.Errorf("the spool differs from the stream: %d bytes, want %d", len(got), len(e.Snapshot()))
-	}
-	expect.NoError(t, spool.Close())
+	expect.NoError(t, db.Checks.Err())
+	expect.NoError(t, db.DB.Digest(t.Context()))
+	expect.Equal(t, "revision", db.Report.CurrentRevision(), e.KV.Rev())
+	expect.NoError(t, db.Close())
 	s.wantNoTraces()
 
 	s.options.File = s.file()

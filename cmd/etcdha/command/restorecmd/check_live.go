@@ -54,9 +54,6 @@ func (l *liveCluster) WithSnapshot(ctx context.Context, use func(*snapshot.Verif
 	}
 	defer db.Close()
 
-	if err := db.Readable(); err != nil {
-		return err
-	}
 	return use(db.Verification)
 }
 

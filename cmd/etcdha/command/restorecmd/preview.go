@@ -3,12 +3,10 @@ package restorecmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/preview"
@@ -68,15 +67,16 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 		return err
 	}
 
-	present, name, done, err := o.openPresent(ctx, c)
+	present, err := o.openPresent(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer done()
 
 	var presentDB *dbfile.File
+	var name string
 	if present != nil {
-		presentDB = present.DB
+		defer present.Close()
+		presentDB, name = present.DB, present.Name
 	}
 
 	p, err := preview.New(ctx, prefix, back.DB, presentDB, without...)
@@ -112,73 +112,52 @@ func openDB(ctx context.Context, src *source.Source, spoolDir string) (*source.O
 }
 
 // openPresent opens the snapshot to compare with: the value of --against, or a new snapshot of the live cluster. If the
-// cluster is down and the user typed no endpoints, it returns a nil snapshot and no error. The caller must call the
-// returned function to clean up.
-func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (opened *source.Opened, name string, done func(), err error) {
+// cluster is down and the user typed no endpoints, it returns a nil snapshot and no error.
+func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (*option.OpenDB, error) {
 	if o.preview.against != "" {
 		src, err := o.source.Open(ctx, c, o.preview.against)
 		if err != nil {
-			return nil, "", nil, fmt.Errorf("--against: %w", err)
+			return nil, fmt.Errorf("--against: %w", err)
 		}
 		opened, err := openDB(ctx, src, o.spoolDir)
 		if err != nil {
-			return nil, "", nil, err
+			return nil, err
 		}
-		return opened, src.Name, func() { _ = opened.Close() }, nil
+		return &option.OpenDB{Verification: opened.Verification, Name: src.Name, Close: opened.Close}, nil
 	}
 
-	dir, err := option.NewSpoolDir(o.spoolDir)
-	if err != nil {
-		return nil, "", nil, err
-	}
-	file := filepath.Join(dir.Path, "present.db")
-	name, err = o.savePresent(ctx, c, file)
-	if err != nil {
-		_ = dir.Close()
-		if ctx.Err() == nil && !c.IsTyped("endpoints", "discovery-srv") {
-			c.Log.Info("the live cluster is not responding: showing only the objects in the snapshot", "error", err)
-			return nil, "", func() {}, nil
-		}
-		return nil, "", nil,
-			fail.WithHint(fmt.Errorf("read the live cluster: %w", err), "omit the endpoints to see only the objects in the snapshot")
-	}
-
-	src, err := source.FromFile(file, nil, cmdline.Now)
+	present, err := o.takePresent(ctx, c)
 	if err == nil {
-		opened, err = openDB(ctx, src, o.spoolDir)
+		return present, nil
 	}
-	if err != nil {
-		return nil, "", nil, errors.Join(err, dir.Close())
+	if ctx.Err() == nil && !c.IsTyped("endpoints", "discovery-srv") {
+		c.Log.Info("the live cluster is not responding: showing only the objects in the snapshot", "error", err)
+		return nil, nil
 	}
-
-	done = func() {
-		_ = opened.Close()
-		_ = dir.Close()
-	}
-	return opened, name, done, nil
+	return nil, fail.WithHint(fmt.Errorf("read the live cluster: %w", err), "omit the endpoints to see only the objects in the snapshot")
 }
 
-// savePresent saves a snapshot of the most up-to-date member. It works without quorum.
-func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file string) (member string, err error) {
+// takePresent takes a snapshot of the most up-to-date member, and names it after that member's endpoint. It works without quorum.
+func (o *restoreOptions) takePresent(ctx context.Context, c *cmdline.Call) (*option.OpenDB, error) {
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	cluster, err := snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer cluster.Close()
 
 	newest := cluster.Newest()
-	s := snapshot.SaveOptions{
-		Member: newest, File: file, Emergency: true, LiveHash: snapshot.LiveOff,
+	db, err := snapshot.SaveTemporary(diskspace.With(ctx, diskspace.Urgent), snapshot.SaveOptions{
+		Member: newest, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveOff,
 		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("read the live cluster"),
+	})
+	if err != nil {
+		return nil, err
 	}
-	if _, err := snapshot.Save(ctx, s); err != nil {
-		return "", err
-	}
-	return newest.Endpoint, nil
+	return &option.OpenDB{Verification: db.Verification, Name: newest.Endpoint, Close: db.Close}, nil
 }
 
 func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.Preview, present string, leftOut []objects.ID) {

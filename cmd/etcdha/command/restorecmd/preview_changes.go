@@ -36,7 +36,7 @@ func previewChanges(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 }
 
 // printChanges prints how a restore would change the live cluster. present is nil if the cluster does not answer.
-func printChanges(w io.Writer, p *preview.Preview, back, present *source.Opened) {
+func printChanges(w io.Writer, p *preview.Preview, back *source.Opened, present *option.OpenDB) {
 	keys := text.Count(back.Report.TotalKeys, "key")
 	if present == nil {
 		fmt.Fprintf(w, "\nThe cluster will have %s. The changed objects cannot be listed, because the cluster is not responding.\n", keys)
