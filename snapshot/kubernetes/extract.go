@@ -25,7 +25,7 @@ type ExtractOptions struct {
 	Raw           bool       // write all objects exactly as they are stored
 
 	// Present is a db of the running cluster. The options Missing and Changed require it.
-	Present *dbfile.File
+	Present dbfile.Records
 
 	// Missing selects the objects that do not exist in the running cluster.
 	Missing bool
@@ -99,7 +99,7 @@ const maxErrors = 10
 //
 // Extract reads the db up to eight times. It uses at most 24 bytes of memory for each selected object, or twice as much
 // with the option Missing or Changed.
-func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(manifest []byte) error) (*Extracted, error) {
+func Extract(ctx context.Context, db dbfile.Records, o ExtractOptions, write func(manifest []byte) error) (*Extracted, error) {
 	s := &search{
 		options: o, db: db, versions: newVersions(o.Decrypter), locations: dbfile.NewKeyMap(),
 		terminating: make(map[string]int64), emptied: make(map[string]int64), exists: make(map[string]bool),
@@ -240,7 +240,7 @@ func (e *Extracted) prepare(ctx context.Context, r dbfile.Record, id objects.ID,
 var errStop = errors.New("enough was read")
 
 // forEachUntil calls fn for each record with a revision in the range [from, to].
-func forEachUntil(ctx context.Context, db *dbfile.File, from, to int64, fn func(dbfile.Record) error) error {
+func forEachUntil(ctx context.Context, db dbfile.Records, from, to int64, fn func(dbfile.Record) error) error {
 	err := db.ForEachRecord(ctx, from, func(r dbfile.Record) error {
 		if r.Main > to {
 			return errStop
@@ -254,7 +254,7 @@ func forEachUntil(ctx context.Context, db *dbfile.File, from, to int64, fn func(
 }
 
 // forEachAt calls fn for the record that wrote the given key at the given revision.
-func forEachAt(ctx context.Context, db *dbfile.File, revision int64, key []byte, fn func(dbfile.Record) error) error {
+func forEachAt(ctx context.Context, db dbfile.Records, revision int64, key []byte, fn func(dbfile.Record) error) error {
 	return forEachUntil(ctx, db, revision, revision, func(r dbfile.Record) error {
 		if r.Tombstone || !bytes.Equal(r.Key, key) {
 			return nil

@@ -12,7 +12,7 @@ import (
 // search finds the records of the selected objects.
 type search struct {
 	options  ExtractOptions
-	db       *dbfile.File
+	db       dbfile.Records
 	versions *versions
 
 	// locations maps the etcd key of each selected object to its location, encoded by location.number.
@@ -43,13 +43,7 @@ func (s *search) add(r dbfile.Record) error {
 		return nil
 	}
 
-	marked := false
-	if !r.Tombstone {
-		value, err := s.options.Decrypter.Decrypt(r.Key, r.Value)
-		// A decryption error is reported later, when the object is written.
-		marked = err == nil && isMarked(value)
-	}
-
+	marked := !r.Tombstone && s.options.Decrypter.isMarked(r)
 	if isNamespace {
 		s.exists[id.Name] = !r.Tombstone
 	}
@@ -82,8 +76,8 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 			s.found--
 		}
 		s.locations.Set(r.Key, 0)
-		if began := s.terminating[id.Namespace]; began > 0 {
-			s.emptied[id.Namespace] = began
+		if s.terminating[id.Namespace] > 0 {
+			s.noteEmptied(id, id.Namespace)
 		}
 		return
 	}
@@ -91,7 +85,7 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 	// If a namespace is being deleted, assume that some of its objects are already gone. Their tombstones may not show
 	// this, because a compaction may have removed them.
 	if marked && id.Type == (objects.Type{Resource: "namespaces"}) {
-		s.emptied[id.Name] = s.terminating[id.Name]
+		s.noteEmptied(id, id.Name)
 	}
 
 	if !exists {
@@ -106,6 +100,14 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 	}
 	s.locations.Set(r.Key, now.number())
 	s.spans[orderOf(id.Type)].add(now.revision)
+}
+
+// noteEmptied records that the deletion of a namespace affects a selected object. It ignores an object that is selected by its
+// full name: that object is either extracted or reported as deleted, so the output cannot be partial.
+func (s *search) noteEmptied(id objects.ID, namespace string) {
+	if !s.options.Selector.Names(id) {
+		s.emptied[namespace] = s.terminating[namespace]
+	}
 }
 
 // shouldExtract reports whether r holds the version of its object that Extract uses.
@@ -139,6 +141,13 @@ func (s *search) partial() *PartialError {
 		}
 	}
 	return nil
+}
+
+// isMarked reports whether the object in a record is marked for deletion. A decryption error is reported later, when the object
+// is written.
+func (d *Decrypter) isMarked(r dbfile.Record) bool {
+	value, err := d.Decrypt(r.Key, r.Value)
+	return err == nil && isMarked(value)
 }
 
 // isMarked reports whether a stored object has a deletionTimestamp. It is called for every object, so it parses only

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"math"
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -13,12 +14,12 @@ import (
 // present compares the extracted objects with the objects in the running cluster.
 type present struct {
 	comparison
-	db *dbfile.File
+	db dbfile.Records
 }
 
 // readPresent compares the objects that s has found in db with the running cluster. It also updates s.versions to the
 // API versions that the running cluster serves.
-func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, error) {
+func readPresent(ctx context.Context, db dbfile.Records, s *search) (*present, error) {
 	p := &present{newComparison(), s.options.Present}
 	err := forEachUntil(ctx, db, 0, s.options.Revision, func(r dbfile.Record) error {
 		if s.shouldExtract(r) {
@@ -31,7 +32,7 @@ func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, err
 	}
 
 	clear(s.versions.served)
-	return p, p.db.ForEachLive(ctx, func(r dbfile.Record) error {
+	return p, p.db.ForEachLiveAt(ctx, math.MaxInt64, func(r dbfile.Record) error {
 		p.addAfter(r)
 		id, _ := objects.ParseKey(s.options.Prefix, r.Key)
 		s.versions.add(p.db, r, id)

@@ -30,7 +30,7 @@ type versions struct {
 // definition holds the location of a CustomResourceDefinition and a few of its fields. The whole object is not kept,
 // because it can take megabytes.
 type definition struct {
-	db       *dbfile.File
+	db       dbfile.Records
 	key      string
 	revision int64
 
@@ -45,16 +45,22 @@ func newVersions(d *Decrypter) *versions {
 
 // add records an APIService or CustomResourceDefinition, and ignores other objects. It remembers deleted definitions
 // too, because they can be extracted together with their custom resources.
-func (v *versions) add(db *dbfile.File, r dbfile.Record, id objects.ID) {
-	first, group, _ := strings.Cut(id.Name, ".")
+func (v *versions) add(db dbfile.Records, r dbfile.Record, id objects.ID) {
 	switch id.Type {
-	case objects.Type{Group: "apiregistration.k8s.io", Resource: "apiservices"}:
-		v.served[schema.GroupVersion{Group: group, Version: first}] = !r.Tombstone
-	case objects.Type{Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"}:
+	case objects.APIServices:
+		version, group, _ := strings.Cut(id.Name, ".")
+		v.served[schema.GroupVersion{Group: group, Version: version}] = !r.Tombstone
+	case objects.Definitions:
 		if !r.Tombstone {
-			v.definitions[objects.Type{Group: group, Resource: first}] = definition{db: db, key: string(r.Key), revision: r.Main}
+			v.definitions[definedType(id.Name)] = definition{db: db, key: string(r.Key), revision: r.Main}
 		}
 	}
+}
+
+// definedType returns the type that the CustomResourceDefinition with the given name defines.
+func definedType(name string) objects.Type {
+	resource, group, _ := strings.Cut(name, ".")
+	return objects.Type{Group: group, Resource: resource}
 }
 
 // convert converts an object to an API version that the cluster serves.

@@ -35,7 +35,7 @@ func (o *DB) Flags() []cli.Flag {
 		o.Source.Store.Need = o.need
 	}
 	return append([]cli.Flag{
-		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "read a temporary snapshot of the running cluster"},
+		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "read the running cluster"},
 		o.Prefix.Flag(),
 		SpoolFlag(&o.spoolDir),
 	}, o.Source.Flags()...)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -87,29 +86,36 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return err
 	}
 
+	wantsAsItWas := o.raw || c.IsSet("rev")
+	e.RefusesPartial = o.namespace != "" && !e.MadeAnew && !wantsAsItWas
+	if o.db.Now && from == "" {
+		return o.extractNow(ctx, c, e)
+	}
+
 	in, err := o.db.Open(ctx, c, from, &o.state)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 
+	return o.extractSnapshot(ctx, c, in, e)
+}
+
+// extractSnapshot prints the selection from an open snapshot.
+func (o *extractOptions) extractSnapshot(ctx context.Context, c *cmdline.Call, in *option.OpenDB, e kubernetes.ExtractOptions) (err error) {
 	e.Revision, err = o.state.RevisionIn(ctx, c, in)
 	if err != nil {
 		return err
 	}
 
-	out := c.Private(console.DataWriter(c.Stdout))
-	if o.keys != "" {
-		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
+	if o.keys == "" {
+		e.Prefix, err = o.db.Prefix.In(ctx, in.DB)
+		if err != nil {
+			return err
+		}
 	}
 
-	e.Prefix, err = o.db.Prefix.In(ctx, in.DB)
-	if err != nil {
-		return err
-	}
 	e.Present = in.DB
-	wantsAsItWas := o.raw || c.IsSet("rev")
-	e.RefusesPartial = o.namespace != "" && !e.MadeAnew && !wantsAsItWas
 	if (o.missing || o.changed) && !o.db.Now {
 		present, err := o.db.Take(ctx, c)
 		if err != nil {
@@ -119,7 +125,17 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		e.Present = present.DB
 	}
 
-	result, err := kubernetes.Extract(ctx, in.DB, e, func(manifest []byte) error {
+	return o.print(ctx, c, in.DB, e)
+}
+
+// print prints the selected keys or objects as they were at e.Revision.
+func (o *extractOptions) print(ctx context.Context, c *cmdline.Call, db dbfile.Records, e kubernetes.ExtractOptions) error {
+	out := c.Private(console.DataWriter(c.Stdout))
+	if o.keys != "" {
+		return extractKeys(ctx, db, o.keys, e.Revision, out)
+	}
+
+	result, err := kubernetes.Extract(ctx, db, e, func(manifest []byte) error {
 		_, err := fmt.Fprintf(out, "---\n%s", manifest)
 		return err
 	})
@@ -193,22 +209,4 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 			"to print the object as it was before its deletion, add --before %d", r.Deletion)
 	}
 	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")
-}
-
-// extractKeys prints one put command per key, in the input format of etcdctl txn.
-func extractKeys(ctx context.Context, db *dbfile.File, prefix string, revision int64, out io.Writer) error {
-	found := false
-	err := db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error {
-		if !strings.HasPrefix(string(r.Key), prefix) {
-			return nil
-		}
-		found = true
-		_, err := fmt.Fprintf(out, "put -- %q %q\n", r.Key, r.Value)
-		return err
-	})
-
-	if err == nil && !found {
-		err = fmt.Errorf("no key begins with %s at revision %d", text.Quote(prefix), revision)
-	}
-	return err
 }
