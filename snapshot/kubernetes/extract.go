@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v2"
 
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -211,6 +211,8 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 		return nil
 	}
 
+	// kubectl reads with version 2 of this library, so that version knows which strings need quotes. sigs.k8s.io/yaml prints the
+	// same text with it, but first writes the object as JSON and parses that again, which more than doubles the time.
 	manifest, err := yaml.Marshal(stored.Object)
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.Key, err)
