@@ -185,8 +185,13 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 		return nil
 	}
 
+	read := o.Decrypter.objectToApply
+	if o.Raw {
+		read = o.Decrypter.object
+	}
+
 	id, _ := objects.ParseKey(o.Prefix, r.Key)
-	stored, err := o.Decrypter.object(r)
+	stored, err := read(r)
 	omitRecreated := !o.Raw && !o.MadeAnew
 	switch {
 	case slices.Contains(removedTypes, id.Type.String()) && (err != nil || !o.Raw):

@@ -233,6 +233,28 @@ func TestChosenAddressesStay(t *testing.T) {
 	}
 }
 
+// Managed fields are printed only by Raw, but they decide whether Endpoints are omitted.
+func TestManagedFields(t *testing.T) {
+	managedBy := func(manager string) metav1.ObjectMeta {
+		m := meta(manager)
+		m.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: manager, FieldsV1: metav1.NewFieldsV1(`{"f:spec":{}}`)}}
+		return m
+	}
+	s := newStore(t)
+	s.put("deployments/shop/helm", deployment(managedBy("helm")))
+	for _, manager := range []string{"helm", "kube-controller-manager"} {
+		endpoints := &corev1.Endpoints{ObjectMeta: managedBy(manager)} //nolint:staticcheck // deprecated, but still stored
+		s.put("services/endpoints/shop/"+manager, endpoints)
+	}
+
+	manifests, result := s.extract("", "", kubernetes.ExtractOptions{})
+	expect.Equal(t, "omitted objects", result.Omitted, 1)
+	expect.Omits(t, strings.Join(manifests, ""), "managedFields", "kube-controller-manager")
+
+	manifests, _ = s.extract("deployments", "", kubernetes.ExtractOptions{Raw: true})
+	expect.Contains(t, manifests[0], "managedFields", "f:spec: {}")
+}
+
 const encryption = `{kind: EncryptionConfiguration, resources: [{resources: [secrets], providers: [{identity: {}},
   {aescbc: {keys: [{name: old, secret: QUFBQUFBQUFBQUFBQUFBQQ==}, {name: key1, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}},
   {aesgcm: {keys: [{name: key1, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}, {kms: {name: vault, endpoint: "unix:///x"}},

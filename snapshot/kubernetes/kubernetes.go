@@ -43,6 +43,30 @@ func (d *Decrypter) object(r dbfile.Record) (*object, error) {
 	return decode(value)
 }
 
+// objectToApply is like [Decrypter.object], but may omit the managed fields. Converting them takes more time than converting the
+// rest of a typical object.
+func (d *Decrypter) objectToApply(r dbfile.Record) (*object, error) {
+	value, err := d.Decrypt(r.Key, r.Value)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.HasPrefix(value, protobufPrefix) {
+		return decode(value)
+	}
+
+	typed, kind, err := scheme.Codecs.UniversalDeserializer().Decode(value, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	// The managers tell who chose the addresses of a Service, and who wrote Endpoints; see clean and isRecreated.
+	needsManagers := kind.Kind == "Service" || kind.Kind == "Endpoints"
+	if m, ok := typed.(metav1.Object); ok && !needsManagers {
+		m.SetManagedFields(nil)
+	}
+	return toObject(typed, *kind)
+}
+
 // decode decodes an unencrypted stored value.
 func decode(value []byte) (*object, error) {
 	o := new(object)

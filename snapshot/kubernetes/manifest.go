@@ -56,8 +56,7 @@ func isRecreated(id objects.ID, o *object) bool {
 	}
 
 	// Before Kubernetes 1.33, generated Endpoints may lack an identifying label or annotation, so check their field managers.
-	if fields := o.GetManagedFields(); id.Type.String() == "endpoints" && len(fields) > 0 &&
-		!slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != "kube-controller-manager" }) {
+	if id.Type.String() == "endpoints" && isOnlyManagedBy(o, "kube-controller-manager") {
 		return true
 	}
 
@@ -77,6 +76,12 @@ func isRecreated(id objects.ID, o *object) bool {
 	}
 
 	return id.Resource == "priorityclasses" && strings.HasPrefix(id.Name, "system-")
+}
+
+// isOnlyManagedBy reports whether the object has managed fields, and all of them belong to the given manager.
+func isOnlyManagedBy(o *object, manager string) bool {
+	fields := o.GetManagedFields()
+	return len(fields) > 0 && !slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != manager })
 }
 
 // isFinished reports whether the object is a Job, Pod or custom resource that has finished running. Applying such an
@@ -104,7 +109,10 @@ func isFinished(o *object) bool {
 // clean removes the fields that the server or a controller sets, so that the object can be applied to any cluster.
 // Unless keepAddresses is set, it also removes allocated addresses and ports, which another object may use by now.
 func clean(id objects.ID, o *object, keepAddresses bool) {
-	managers := o.GetManagedFields()
+	var managers []metav1.ManagedFieldsEntry
+	if id.Type.String() == "services" { // parsing them is slow
+		managers = o.GetManagedFields()
+	}
 	cleanMetadata(o)
 	delete(o.Object, "status")
 

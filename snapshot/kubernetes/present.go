@@ -51,7 +51,7 @@ func (p *present) object(ctx context.Context, r dbfile.Record, d *Decrypter) (no
 	}
 
 	readErr := forEachAt(ctx, p.db, at.revision, r.Key, func(r dbfile.Record) error {
-		now, err = d.object(r)
+		now, err = d.objectToApply(r)
 		return nil
 	})
 	if readErr != nil {
