@@ -30,10 +30,6 @@ const (
 	// defaultTimeout limits a request if the connection has no command timeout.
 	defaultTimeout = 2 * time.Second
 
-	// stragglerWait is how long a probe waits for more members after the first member has answered. A dead host must not delay
-	// each request by a whole timeout.
-	stragglerWait = 250 * time.Millisecond
-
 	// unknownCluster stands in for the cluster ID if a response has none, as with etcd's grpc-proxy.
 	unknownCluster = 1
 )
@@ -108,30 +104,22 @@ func (f *Finder) firstAnswering(ctx context.Context, etcd etcdclient.Config, sou
 }
 
 // probe tries all URLs of a record, and returns the URLs at which the record's cluster answers. If the record has no cluster
-// ID, the first answer determines the cluster.
+// ID, the first URL that answers determines the cluster.
 func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) record {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(etcd.CommandTimeout, defaultTimeout))
 	defer cancel()
 
-	answers := make(chan record, len(r.URLs))
-	for _, url := range r.URLs {
-		go func() {
-			// Ignore the error. If no member is found, the caller reports why the configured endpoints failed.
-			id, _ := f.clusterAt(ctx, etcd, url)
-			answers <- record{ClusterID: id, URLs: []string{url}}
-		}()
-	}
+	isOfCluster := func(a etcdclient.Reply[uint64]) bool { return a.Err == nil && a.Value == cmp.Or(r.ClusterID, a.Value) }
+	answers := etcdclient.AskAll(ctx, r.URLs,
+		func(ctx context.Context, url string) (uint64, error) { return f.clusterAt(ctx, etcd, url) },
+		func(answers []etcdclient.Reply[uint64]) bool { return slices.ContainsFunc(answers, isOfCluster) })
 
+	// Ignore the errors. If no member is found, the caller reports why the configured endpoints failed.
 	found := record{ClusterID: r.ClusterID}
-	for range r.URLs {
-		select {
-		case <-ctx.Done():
-		case a := <-answers:
-			found.ClusterID = cmp.Or(found.ClusterID, a.ClusterID)
-			if a.ClusterID != 0 && a.ClusterID == found.ClusterID {
-				found.URLs = append(found.URLs, a.URLs...)
-				time.AfterFunc(stragglerWait, cancel)
-			}
+	for _, a := range answers {
+		found.ClusterID = cmp.Or(found.ClusterID, a.Value)
+		if a.Err == nil && a.Value == found.ClusterID {
+			found.URLs = append(found.URLs, a.Endpoint)
 		}
 	}
 
@@ -143,7 +131,7 @@ func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) re
 func (f *Finder) clusterAt(ctx context.Context, etcd etcdclient.Config, url string) (id uint64, err error) {
 	defer fail.Recover(f.log, &err)
 
-	client, err := etcd.Dial(url)
+	client, err := etcd.DialWithin(ctx, url)
 	if err != nil {
 		return 0, err
 	}

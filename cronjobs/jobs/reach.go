@@ -34,12 +34,12 @@ func (w *Worker) reachMember(ctx context.Context) error {
 	defer client.Close()
 
 	_, err := withFallback(ctx, w, func(endpoints []string, _ uint64) (struct{}, error) {
-		return struct{}{}, etcdclient.NewEndpoints(endpoints).Try(ctx, func(endpoint string) error {
+		answer := etcdclient.AskAny(ctx, endpoints, func(ctx context.Context, endpoint string) (membership.List, error) {
 			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 			defer cancel()
-			_, err := client.Members(ctx, endpoint, false)
-			return err
+			return client.Members(ctx, endpoint, false)
 		})
+		return struct{}{}, answer.Err
 	})
 	return err
 }

@@ -12,29 +12,23 @@ func (c Config) Advertised(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, 3*localTimeout)
 	defer cancel()
 
-	answers := make(chan []string, len(c.Endpoints))
-	for _, endpoint := range c.Endpoints {
-		go func() { answers <- c.advertisedBy(ctx, endpoint) }()
+	r := AskAny(ctx, c.Endpoints, c.advertisedBy)
+	if r.Err != nil {
+		return nil
 	}
-
-	for range c.Endpoints {
-		if urls := <-answers; urls != nil {
-			return Learn(c.Endpoints, urls)
-		}
-	}
-	return nil
+	return Learn(c.Endpoints, r.Value)
 }
 
-func (c Config) advertisedBy(ctx context.Context, endpoint string) (urls []string) {
-	client, err := c.Dial(endpoint)
+func (c Config) advertisedBy(ctx context.Context, endpoint string) (urls []string, _ error) {
+	client, err := c.DialWithin(ctx, endpoint)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer client.Close()
 
-	list, _ := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	for _, m := range list.GetMembers() {
 		urls = append(urls, m.ClientURLs...)
 	}
-	return urls
+	return urls, err
 }

@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// Endpoints is a list of one cluster's endpoints, for requests that any member can answer. It is safe for concurrent use.
+// Endpoints is a list of one cluster's endpoints, for writes and locks, which must reach only one member at a time. For other
+// requests, use [AskAll] or [AskAny]. It is safe for concurrent use.
 type Endpoints struct {
 	mu  sync.Mutex
 	all []string // the endpoint that answered most recently comes first
@@ -25,9 +26,11 @@ func (e FinalError) Unwrap() error { return e.Err }
 
 // Try sends a request to one endpoint after another, until the request succeeds or the context ends. If the request
 // returns a [FinalError], Try returns the wrapped error at once. If all attempts fail, Try returns their joined errors.
+//
+// The endpoints for which the command has already waited in vain come last.
 func (e *Endpoints) Try(ctx context.Context, request func(endpoint string) error) error {
 	var errs []error
-	for _, endpoint := range e.All() {
+	for _, endpoint := range silentLast(ctx, e.All()) {
 		err := request(endpoint)
 		if err == nil {
 			e.prefer(endpoint)
@@ -43,6 +46,18 @@ func (e *Endpoints) Try(ctx context.Context, request func(endpoint string) error
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func silentLast(ctx context.Context, endpoints []string) []string {
+	var others, silent []string
+	for _, endpoint := range endpoints {
+		if isSilent(ctx, endpoint) {
+			silent = append(silent, endpoint)
+		} else {
+			others = append(others, endpoint)
+		}
+	}
+	return append(others, silent...)
 }
 
 // All returns the endpoints in the order in which they are tried.

@@ -1,4 +1,4 @@
-// Package etcdclient connects to etcd with the options of etcdctl, and explains why a
+// Package etcdclient connects to etcd with the options of etcdctl, asks several endpoints together, and explains why a
 // connection fails. Its messages name no flags, because the options may also come from a file.
 package etcdclient
 
@@ -62,16 +62,25 @@ const (
 // request, except for a login if a password is set. The gRPC options override the defaults. The caller must close the
 // client.
 func (c Config) Dial(endpoint string, options ...grpc.DialOption) (*clientv3.Client, error) {
+	return c.DialWithin(context.Background(), endpoint, options...)
+}
+
+// DialWithin is like [Config.Dial], but the login ends with ctx, and follows its [silence.Policy]. The client outlives ctx.
+func (c Config) DialWithin(ctx context.Context, endpoint string, options ...grpc.DialOption) (*clientv3.Client, error) {
 	cfg, err := c.load(endpoint)
 	if err != nil {
 		return nil, err
 	}
 
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+	cfg.Context = lifetime
+
 	cfg.Logger = zap.NewNop() // the caller reports errors
 	cfg.MaxUnaryRetries = maxRetries
 	cfg.MaxCallRecvMsgSize = cmp.Or(c.MaxReply, defaultMaxReply)
 	cfg.DialOptions = append(cfg.DialOptions,
-		grpc.WithChainUnaryInterceptor(failLoginFast, withHeader),
+		grpc.WithChainUnaryInterceptor(shareWait(endpoint), failLoginFast, withHeader),
 		grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(streamWindow),
 		grpc.WithReadBufferSize(readBuffer))
 
@@ -85,7 +94,7 @@ func (c Config) Dial(endpoint string, options ...grpc.DialOption) (*clientv3.Cli
 
 	client, err := clientv3.New(*cfg)
 	if err != nil {
-		return nil, c.Diagnose(context.Background(), endpoint, err) // Diagnose sets its own timeouts
+		return nil, c.Diagnose(ctx, endpoint, cmp.Or(ctx.Err(), err))
 	}
 	return client, nil
 }

@@ -9,7 +9,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdha/etcdha/internal/silence"
 )
 
 // withHeader adds an empty header to replies that lack one, such as the member list from etcd's grpc-proxy. The cluster ID
@@ -53,4 +56,53 @@ func failLoginFast(
 		return fmt.Errorf("%w: %w", ErrLearnerLogin, err)
 	}
 	return err
+}
+
+// shareWait makes the requests of a command share one timeout for connecting to an endpoint; see [silence.Policy].
+func shareWait(endpoint string) grpc.UnaryClientInterceptor {
+	return func(
+		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		if isWaitUsedUp(ctx, endpoint, conn) {
+			return context.DeadlineExceeded
+		}
+		return invoke(ctx, method, req, reply, conn, opts...)
+	}
+}
+
+// isWaitUsedUp waits for a connection. It reports whether that wait has ended before ctx, because of earlier waits.
+func isWaitUsedUp(ctx context.Context, endpoint string, conn *grpc.ClientConn) bool {
+	memory := silence.Of(ctx).Members
+	if memory == nil {
+		return false
+	}
+	limit, isLimited := memory.Left(ctx)
+	if !isLimited {
+		return false
+	}
+
+	err := memory.Await(ctx, hostOf(endpoint), limit, func(ctx context.Context) error { return awaitConnection(ctx, conn) })
+	return IsTimeout(err) && ctx.Err() == nil
+}
+
+// errNotConnected means that an attempt to connect has failed. The next request returns the reason.
+var errNotConnected = errors.New("not connected")
+
+// awaitConnection waits until a connection is ready, or has failed.
+func awaitConnection(ctx context.Context, conn *grpc.ClientConn) error {
+	for {
+		state := conn.GetState()
+		switch state {
+		case connectivity.Ready:
+			return nil
+		case connectivity.TransientFailure, connectivity.Shutdown:
+			return errNotConnected
+		case connectivity.Idle:
+			conn.Connect()
+		}
+
+		if !conn.WaitForStateChange(ctx, state) {
+			return ctx.Err()
+		}
+	}
 }

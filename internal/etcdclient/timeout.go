@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/silence"
 )
 
 // etcd opens its client port at startup, but answers clients only after it has found a majority of the members.
@@ -25,6 +26,9 @@ var ErrSearching = errors.New("is waiting for a majority of the members")
 // reachabilityTimeout limits each probe that investigates a timeout. It is long enough for a running server to respond, and
 // short enough for a waiting user.
 const reachabilityTimeout = time.Second
+
+// investigationTime is the time that is needed to tell a host that is off from an etcd that does not respond.
+const investigationTime = 3 * reachabilityTimeout / 2
 
 // noAnswer is the failure reason for a request that timed out.
 const noAnswer = "no answer in time"
@@ -45,7 +49,7 @@ func (c Config) Answers(ctx context.Context, endpoint string) error {
 // MembersAt is like [Config.Answers], but also returns the member's list of its cluster. The list is nil if the member denies
 // the request.
 func (c Config) MembersAt(ctx context.Context, endpoint string) (*pb.MemberListResponse, error) {
-	client, err := c.Dial(endpoint)
+	client, err := c.DialWithin(ctx, endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +80,20 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 		return err
 	}
 
+	memory := silence.Of(ctx).Members
+	if memory == nil {
+		return c.investigate(ctx, endpoint, err)
+	}
+
+	// A request can end before its context, because of earlier waits. A probe that is cut short would give a wrong reason.
+	if left, isLimited := memory.Left(ctx); isLimited && left < investigationTime {
+		return err
+	}
+	return memory.Reason(ctx, hostOf(endpoint), func() error { return c.investigate(ctx, endpoint, err) })
+}
+
+// investigate probes an endpoint after the timeout err.
+func (c Config) investigate(ctx context.Context, endpoint string, err error) error {
 	tlsConfig, tlsErr := c.TLS()
 	if tlsErr != nil {
 		return tlsErr

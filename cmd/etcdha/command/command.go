@@ -154,7 +154,7 @@ etcdha audit`,
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
 		c.HideHelpCommand = true
 		c.OnUsageError = usageError
-		c.Action = cmdline.Logged(limitArgs(checked(option.AddToHints(c.Action))))
+		c.Action = cmdline.Logged(limitWaits(limitArgs(checked(option.AddToHints(c.Action)))))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
 			c.Flags = append(c.Flags, cmdline.LogFlags()...)
 		}
