@@ -183,5 +183,6 @@ func shouldRetry(response *http.Response, err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, late := errors.AsType[*canceledError](err)
 	_, expired := errors.AsType[expiredError](err)
-	return !untrusted && !late && !expired && !bucket.IsForeign(err)
+	isLasting := untrusted || expired || bucket.IsForeign(err)
+	return !isLasting && !late && !errors.Is(err, bucket.ErrGaveUp)
 }

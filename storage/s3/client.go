@@ -126,6 +126,9 @@ func retryable(err error) aws.Ternary {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return aws.FalseTernary // retrying cannot fix an invalid certificate
 	}
+	if errors.Is(err, bucket.ErrGaveUp) {
+		return aws.FalseTernary
+	}
 	if fromTokenService(err) {
 		return aws.FalseTernary // the client of the token service has used up its own attempts
 	}

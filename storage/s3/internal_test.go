@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
 	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
 // A key can be given by its id, its ARN or an alias. The server returns the ARN.
@@ -54,5 +57,13 @@ func TestMalformedProxyIsNotRepeated(t *testing.T) {
 	refused := &url.Error{Op: "Get", URL: "https://s3.example.com", Err: errors.New(`invalid proxy address "http://user:hunter2@:bad": no port`)}
 	if err := storageError(t.Context(), refused); strings.Contains(err.Error(), "hunter2") || !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// The SDK would retry every error of a connection.
+func TestCommandThatGaveUpDoesNotRetry(t *testing.T) {
+	err := &smithyhttp.RequestSendError{Err: &url.Error{Op: "Get", Err: bucket.ErrGaveUp}}
+	if newRetryer(5, bucket.MaxRetryWait).IsErrorRetryable(err) {
+		t.Errorf("%v is retried", err)
 	}
 }

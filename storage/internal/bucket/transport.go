@@ -26,7 +26,7 @@ const maxDial = 30 * time.Second
 // Configure sets a transport's root CAs, proxy, stall timeout and rate limit. If proxy is empty, the proxy is taken
 // from the environment. perSecond limits the bytes sent per second across all connections; 0 means no limit.
 func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout time.Duration, perSecond int64) {
-	t.DialContext = watchedDialer(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond))
+	t.DialContext = impatient(watchedDialer(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond)))
 	t.DisableCompression = true
 	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // guards against a server that sends headers forever
 
@@ -126,6 +126,9 @@ type Advice struct {
 func (a Advice) Hint(err error) string {
 	if IsForeign(err) {
 		return a.Foreign
+	}
+	if errors.Is(err, ErrGaveUp) {
+		return silentHint
 	}
 
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
