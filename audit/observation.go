@@ -245,6 +245,8 @@ type port struct {
 	refused bool              // true if clients without a certificate get a TLS alert
 	cert    *x509.Certificate // nil if there is none, or if the port did not answer
 	issuers []*x509.Certificate
+
+	isOfSilent bool // true if the member has not answered in time
 }
 
 // store describes a backup store and its newest backup.

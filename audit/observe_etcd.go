@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/anonymous"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/membership"
@@ -26,11 +27,12 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 	}
 
 	for _, m := range o.etcd.Members {
+		isSilent := etcdclient.IsTimeout(m.Err) && m.Status == nil
 		for _, u := range m.ClientURLs {
-			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u})
+			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u, isOfSilent: isSilent})
 		}
 		for _, u := range m.PeerURLs {
-			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u, peer: true})
+			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u, peer: true, isOfSilent: isSilent})
 		}
 	}
 
@@ -110,9 +112,18 @@ func (o *observation) observeMembers(ctx context.Context, options Options) error
 // answerTimeout is the time limit for one short request.
 const answerTimeout = 5 * time.Second
 
+// silentTimeout is the time limit for a port of a member that has already used up its timeout. A firewall may block only the
+// client port.
+const silentTimeout = 500 * time.Millisecond
+
 // probe connects to the port without a client certificate, and records the outcome in p.
 func (p *port) probe(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	limit := answerTimeout
+	if p.isOfSilent {
+		limit = silentTimeout
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	u, err := url.Parse(p.url)

@@ -65,7 +65,9 @@ func (c *EtcdClient) Close() {
 
 // Conn returns the connection to an endpoint, for requests that are not part of [Client]. The caller must
 // neither keep nor close it.
-func (c *EtcdClient) Conn(endpoint string) (*grpc.ClientConn, error) { return c.conn(endpoint) }
+func (c *EtcdClient) Conn(endpoint string) (*grpc.ClientConn, error) {
+	return c.conn(context.Background(), endpoint)
+}
 
 // ConnWithin is [EtcdClient.Conn] with a time limit: it returns an error when ctx ends. Connecting can take time, because
 // it includes a login if a password is configured. If the connection succeeds after ctx has ended, it is kept for the next
@@ -75,7 +77,7 @@ func (c *EtcdClient) ConnWithin(ctx context.Context, endpoint string) (*grpc.Cli
 		return conn, nil
 	}
 
-	conn, err := timer.Start(func() (*grpc.ClientConn, error) { return c.conn(endpoint) }).Wait(ctx, 0, nil)
+	conn, err := timer.Start(func() (*grpc.ClientConn, error) { return c.conn(context.WithoutCancel(ctx), endpoint) }).Wait(ctx, 0, nil)
 	if errors.Is(err, timer.ErrAbandoned) {
 		err = c.explain(ctx, endpoint, ctx.Err(), "")
 	}
@@ -84,12 +86,12 @@ func (c *EtcdClient) ConnWithin(ctx context.Context, endpoint string) (*grpc.Cli
 
 // conn returns the connection to an endpoint. It replaces a failed connection, which would refuse requests
 // for a while even after the member is back.
-func (c *EtcdClient) conn(endpoint string) (*grpc.ClientConn, error) {
+func (c *EtcdClient) conn(ctx context.Context, endpoint string) (*grpc.ClientConn, error) {
 	if conn := c.cached(endpoint); conn != nil {
 		return conn, nil
 	}
 
-	client, err := c.config.Dial(endpoint) // dialing may be slow, so c.mu is not held
+	client, err := c.config.DialWithin(ctx, endpoint) // dialing may be slow, so c.mu is not held
 	if errors.Is(err, etcdclient.ErrLearnerLogin) {
 		client, err = c.dialLearner(endpoint, err)
 	}
@@ -166,7 +168,7 @@ func (c *EtcdClient) cached(endpoint string) *grpc.ClientConn {
 
 // Status implements [Reader].
 func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error) {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return Status{}, err
 	}
@@ -253,7 +255,7 @@ func parseAlarm(text string) (alarm Alarm, ok bool) {
 
 // Members implements [Reader].
 func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable bool) (List, error) {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return List{}, err
 	}
@@ -291,7 +293,7 @@ func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable 
 
 // Hash implements [Reader]. If authentication is enabled, it needs the root role.
 func (c *EtcdClient) Hash(ctx context.Context, endpoint string, revision int64) (Hash, error) {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return Hash{}, err
 	}

@@ -25,7 +25,7 @@ func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) err
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (c *EtcdClient) withCommandTimeout(ctx context.Context) (context.Context, c
 
 // Defragment implements [Changer]. It sets no timeout, because the member keeps defragmenting even if the request is canceled.
 func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
 // Commit implements [Changer]. etcd has no request for a commit, but it commits before it hashes the whole db. Unlike
 // a write, that request works during a NOSPACE alarm.
 func (c *EtcdClient) Commit(ctx context.Context, endpoint string) error {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) e
 		return fmt.Errorf("unknown alarm %s", alarm.Type)
 	}
 
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return err
 	}

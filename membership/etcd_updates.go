@@ -38,7 +38,7 @@ type UpdateRecorder interface {
 // Updates implements [UpdateRecorder]. It returns no records to a user who may not read them, because that user can only
 // make a dry run. It returns none during a CORRUPT alarm either, which refuses all reads, and is cleared by a removal.
 func (c *EtcdClient) Updates(ctx context.Context, endpoint string) (records []UpdateRecord, _ error) {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (c *EtcdClient) RecordUpdate(ctx context.Context, endpoint string, record U
 	if err != nil {
 		return fmt.Errorf("encode the record of an update: %w", err)
 	}
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (c *EtcdClient) RecordUpdate(ctx context.Context, endpoint string, record U
 
 // ForgetUpdate implements [UpdateRecorder].
 func (c *EtcdClient) ForgetUpdate(ctx context.Context, endpoint string, member quorum.ID) error {
-	conn, err := c.conn(endpoint)
+	conn, err := c.conn(ctx, endpoint)
 	if err != nil {
 		return err
 	}

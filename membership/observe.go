@@ -35,6 +35,14 @@ type ObserveOptions struct {
 	// logs each such connection, so do not set TryPeers for repeated observations.
 	TryPeers bool
 
+	// SkipsStragglers ends the wait for other members soon after the leader has answered. A slow member then looks like one that is
+	// down, so the observation must not be used to judge the members or to change them.
+	SkipsStragglers bool
+
+	// OnNoLeader is called as soon as a member reports that it has no leader, so that the caller can use the wait for the other
+	// members. It may be called several times, and concurrently. It must not block, and may be nil.
+	OnNoLeader func(clusterID uint64)
+
 	// Earlier is the previous result if the caller observes the cluster repeatedly. On the first call, pass an empty
 	// Observation. If Earlier is not nil, or if TryPeers is set, Observe tests the peer URLs to check whether the members
 	// would rejoin after a restart. A peer URL that worked in Earlier is tested again only after an hour.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/silence"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -56,20 +57,58 @@ func (l *observer) each(ctx context.Context, answers []*answer, f func(context.C
 
 // ask queries the endpoints that were not queried before, and returns their answers.
 func (l *observer) ask(ctx context.Context, endpoints []string) []*answer {
-	var answers []*answer
+	var unasked []string
 	for _, endpoint := range endpoints {
-		if l.asked[endpoint] == nil {
-			l.asked[endpoint] = &answer{endpoint: endpoint}
-			answers = append(answers, l.asked[endpoint])
+		if l.asked[endpoint] == nil && !slices.Contains(unasked, endpoint) {
+			unasked = append(unasked, endpoint)
 		}
 	}
 
-	l.each(ctx, answers, l.identify)
+	var answers []*answer
+	for _, r := range etcdclient.AskAll(ctx, unasked, l.query, l.hasEnough) {
+		a := r.Value
+		if r.Err != nil {
+			a = &answer{endpoint: r.Endpoint, err: r.Err}
+		}
+		l.asked[r.Endpoint] = a
+		answers = append(answers, a)
+	}
+
 	if l.options.TryPeers {
 		l.explainTimeouts(ctx, answers)
 	}
 
 	return answers
+}
+
+// query returns the first answer of an endpoint.
+func (l *observer) query(ctx context.Context, endpoint string) (*answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.options.Timeout)
+	defer cancel()
+
+	a := &answer{endpoint: endpoint}
+	l.identify(ctx, a)
+	if a.err == nil && a.status.Leader == 0 && l.options.OnNoLeader != nil {
+		l.options.OnNoLeader(a.status.ClusterID)
+	}
+	return a, a.err
+}
+
+// hasEnough reports whether the observation may go on without the missing replies; see [ObserveOptions.SkipsStragglers].
+func (l *observer) hasEnough(replies []etcdclient.Reply[*answer]) bool {
+	if !l.options.SkipsStragglers {
+		return false
+	}
+
+	answers := slices.Clone(l.answers)
+	for _, r := range replies {
+		if r.Err == nil {
+			answers = append(answers, r.Value)
+		}
+	}
+	return slices.ContainsFunc(answers, func(a *answer) bool {
+		return a.status.Leader == a.id && a.list != nil && etcdclient.AreMissingAmong(replies, a.list.clientURLs())
+	})
 }
 
 // identify finds out which member answers at an endpoint. It reads the member list first, and requests the status only from
@@ -103,6 +142,13 @@ func (l *observer) identify(ctx context.Context, a *answer) {
 
 func (l *List) has(id quorum.ID) bool {
 	return slices.ContainsFunc(l.Members, func(m Listed) bool { return m.ID == id })
+}
+
+func (l *List) clientURLs() (urls []string) {
+	for _, m := range l.Members {
+		urls = append(urls, m.ClientURLs...)
+	}
+	return urls
 }
 
 func (l *observer) refresh(ctx context.Context, a *answer) {
@@ -201,6 +247,8 @@ func (l *observer) discover(ctx context.Context) bool {
 // retryMissing repeats the query to each member that has not answered. It is needed if quorum came back during the
 // observation, because the returning members were queried before they were up.
 func (l *observer) retryMissing(ctx context.Context) {
+	ctx = silence.With(ctx, silence.Policy{}) // the earlier waits say nothing about a member that has just come back
+
 	for _, listed := range l.missing() {
 		for _, endpoint := range listed.ClientURLs {
 			delete(l.asked, endpoint)

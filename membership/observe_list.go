@@ -5,6 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
 // chooseList returns the current member list. It reads the linearizable list through each voter, and prefers the
@@ -22,6 +26,10 @@ func (l *observer) chooseList(ctx context.Context) (list *List, linearizable boo
 		}
 	}
 
+	if newest != nil && l.isLeaderlessMinority(ctx, voters, newest.list) {
+		return newest.list, false
+	}
+
 	l.readLinearizable(ctx, voters)
 	for _, a := range voters {
 		if a.linear != nil && (list == nil || a.status.Leader == a.id) {
@@ -36,6 +44,49 @@ func (l *observer) chooseList(ctx context.Context) (list *List, linearizable boo
 		list = newest.list
 	}
 	return list, false
+}
+
+// isLeaderlessMinority reports whether waiting for quorum would only add a second timeout. That is so if a member has used up
+// its timeout, the members that answer are too few for an election, and they still know of no leader.
+func (l *observer) isLeaderlessMinority(ctx context.Context, answers []*answer, list *List) bool {
+	voters, answering := 0, 0
+	hasWaited := false
+	for _, m := range list.Members {
+		if m.Learner {
+			continue
+		}
+
+		voters++
+		if l.answerOf(m.ID) != nil {
+			answering++
+		} else if etcdclient.IsTimeout(l.errs[m.ID]) {
+			hasWaited = true
+		}
+	}
+	if !hasWaited || answering > voters/2 {
+		return false
+	}
+
+	// The statuses were read before the wait.
+	fresh := l.readAgain(ctx, answers)
+	if slices.ContainsFunc(fresh, func(a *answer) bool { return a.status == nil || a.status.Leader != 0 }) {
+		return false
+	}
+
+	for i, a := range answers {
+		a.status = fresh[i].status
+		a.cutOff = fmt.Errorf("%s: %w", a.endpoint, rpctypes.ErrNoLeader)
+	}
+	return true
+}
+
+// readAgain returns copies of the answers with a new status.
+func (l *observer) readAgain(ctx context.Context, answers []*answer) (fresh []*answer) {
+	for _, a := range answers {
+		fresh = append(fresh, new(*a))
+	}
+	l.each(ctx, fresh, l.refresh)
+	return fresh
 }
 
 // readLinearizable reads the linearizable member list through each member. It retries failed requests until the

@@ -161,7 +161,7 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	t.checkResources(cluster)
 	t.checkZones(cluster.Zones, seen)
 
-	t.add("lock", "this host can take part in the daemon election as instance "+s.Jobs.Instance, s.tryLock(ctx, cluster))
+	t.add("lock", "this host can take part in the daemon election as instance "+s.Jobs.Instance, s.tryLock(ctx, cluster, seen))
 	if cluster.Local != "" {
 		t.checkLocalMember(ctx, w, cluster.Local)
 	}

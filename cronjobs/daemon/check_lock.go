@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
+	"errors"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
@@ -14,7 +16,11 @@ const lockAttempts = 3
 
 // tryLock checks that this host can take part in the election. It adds an entry to the list of running daemons and removes the
 // entry again. It does not take the election lock.
-func (s *Service) tryLock(ctx context.Context, cluster config.Cluster) error {
+func (s *Service) tryLock(ctx context.Context, cluster config.Cluster, seen status.Observation) error {
+	if lacksQuorum := seen.Err == "" && !seen.Quorum; lacksQuorum || seen.IsDown {
+		return errors.New("cannot be tested without quorum") // each attempt would use up its timeout
+	}
+
 	r := s.checkingRegistry(cluster)
 	defer r.Close()
 	return attendBriefly(ctx, r)

@@ -37,12 +37,18 @@ func (w *Worker) observeOptions(endpoints []string) membership.ObserveOptions {
 
 // observe reads the state of the members once.
 func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
+	return w.observeWith(ctx, nil)
+}
+
+// observeWith is [Worker.observe] with a function for [membership.ObserveOptions.OnNoLeader].
+func (w *Worker) observeWith(ctx context.Context, onNoLeader func(clusterID uint64)) (*membership.Observation, error) {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 
 	o, err := withFallback(ctx, w, func(endpoints []string, id uint64) (*membership.Observation, error) {
 		options := w.observeOptions(endpoints)
 		options.ClusterID = id
+		options.OnNoLeader = onNoLeader
 		options.Earlier = cmp.Or(w.observed.Load(), new(membership.Observation))
 
 		// Drop the name of the operation from an error. The verdict and the alerts say in their own words what has failed.
@@ -111,18 +117,18 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 
-	errs := make([]error, len(w.cluster.Endpoints))
-	var asking fail.Group
-	for i, endpoint := range w.cluster.Endpoints {
-		asking.Go(func() {
-			defer fail.Recover(w.Log, &errs[i])
+	ask := func(ctx context.Context, endpoint string) (_ membership.Status, err error) {
+		defer fail.Recover(w.Log, &err)
 
-			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-			defer cancel()
-			_, errs[i] = client.Status(ctx, endpoint)
-		})
+		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+		defer cancel()
+		return client.Status(ctx, endpoint)
 	}
-	asking.Wait()
+
+	var errs []error
+	for _, r := range etcdclient.AskAll(ctx, w.cluster.Endpoints, ask, nil) {
+		errs = append(errs, r.Err)
+	}
 
 	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, fail.ErrUsage) }); i >= 0 {
 		// A usage error means that this host's certificate or key files are invalid, so the endpoints are not to blame.

@@ -39,7 +39,7 @@ func (d *dialer) Ask(ctx context.Context, server string) (Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 
-	client, err := config.Dial(server)
+	client, err := config.DialWithin(ctx, server)
 	if err != nil {
 		return Server{}, withoutKind(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -62,7 +63,13 @@ you free space first.`,
 }
 
 func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
-	seen, err := o.cluster.Observe(ctx, c)
+	m, err := o.cluster.Open(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer m.Client.Close()
+
+	seen, err := observeAlarms(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -80,6 +87,24 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(option.AddTypedFlags(c, f.Remedy), "\n", "\n  "))
 	}
 	return nil
+}
+
+// observeAlarms observes a cluster as far as its alarms need it. A leader with quorum knows all alarms, so the other members are
+// awaited only if it has lost its quorum, or to find out which member is corrupt.
+func observeAlarms(ctx context.Context, m *option.Cluster) (*membership.Observation, error) {
+	options := m.ObserveOptions()
+	options.SkipsStragglers = true
+	seen, err := membership.Observe(ctx, m.Client, options)
+	if err != nil {
+		return nil, err
+	}
+
+	isSkipped := func(m membership.Member) bool { return errors.Is(m.Err, etcdclient.ErrNotAwaited) }
+	isPartial := !seen.HasQuorum && slices.ContainsFunc(seen.Members, isSkipped)
+	if isPartial || seen.Alarmed(membership.Corrupt) {
+		return m.Observe(ctx)
+	}
+	return seen, nil
 }
 
 // etcdctlAlarms is the JSON output of etcdctl's alarm commands.

@@ -14,7 +14,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
 	grpccodes "google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
@@ -90,14 +89,14 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
 
-	list, _, err := listFromAny(ctx, m, true, config.CommandTimeout)
-	if err != nil {
-		local, from, localErr := listFromAny(ctx, m, false, config.CommandTimeout)
-		if localErr != nil {
-			return config, fmt.Errorf("cannot fetch endpoints from the member list: %w", err)
+	answer, survivors := currentList(ctx, m, config.CommandTimeout)
+	list := answer.Value
+	if answer.Err != nil {
+		if survivors == nil {
+			return config, fmt.Errorf("cannot fetch endpoints from the member list: %w", answer.Err)
 		}
-		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", from)
-		list = local
+		list = survivors.Lists[0]
+		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", sourceOf(survivors, list))
 	}
 
 	config.Endpoints = nil
@@ -118,29 +117,27 @@ type reply[T any] struct {
 	err      error
 }
 
-// askEndpoints queries each endpoint, with a limit on concurrent requests.
-func askEndpoints[T any](ctx context.Context, c *cmdline.Call, o *endpointOptions, atOnce int, ask func(context.Context, *clientv3.Client) (T, error)) ([]reply[T], error) {
-	config, err := o.connection(ctx, c)
-	if err != nil {
-		return nil, err
+// A question is a request to the member behind a client.
+type question[T any] = func(context.Context, *clientv3.Client) (T, error)
+
+// askEndpoints queries all endpoints together.
+func askEndpoints[T any](ctx context.Context, config etcdclient.Config, ask question[T]) ([]reply[T], error) {
+	request := func(ctx context.Context, endpoint string) (reply[T], error) {
+		return askEndpoint(ctx, config, endpoint, ask), nil
 	}
 
-	all := make([]reply[T], len(config.Endpoints))
-	var group errgroup.Group
-	group.SetLimit(atOnce)
-	for i, endpoint := range config.Endpoints {
-		group.Go(func() error {
-			all[i] = askEndpoint(ctx, config, endpoint, ask)
-			return nil
-		})
+	var all []reply[T]
+	for _, r := range etcdclient.AskAll(ctx, config.Endpoints, request, nil) {
+		if r.Err != nil {
+			r.Value = reply[T]{endpoint: r.Endpoint, err: r.Err}
+		}
+		all = append(all, r.Value)
 	}
-	_ = group.Wait() // errors are recorded in the replies
-
 	return all, ctx.Err()
 }
 
-func askEndpoint[T any](ctx context.Context, config etcdclient.Config, endpoint string, ask func(context.Context, *clientv3.Client) (T, error)) reply[T] {
-	client, err := config.Dial(endpoint)
+func askEndpoint[T any](ctx context.Context, config etcdclient.Config, endpoint string, ask question[T]) reply[T] {
+	client, err := config.DialWithin(ctx, endpoint)
 	if err != nil {
 		return reply[T]{endpoint: endpoint, err: err}
 	}
@@ -180,11 +177,13 @@ func reportFailures[T any](stderr io.Writer, what string, all []reply[T]) error 
 	return fail.WithHint(err, "%s", hint)
 }
 
-// membersAtOnce is the concurrency limit for cheap requests, such as status and health checks.
-const membersAtOnce = 8
-
 func endpointHealth(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
-	all, err := askEndpoints(ctx, c, o, membersAtOnce, func(ctx context.Context, client *clientv3.Client) (*pb.AlarmResponse, error) {
+	config, err := o.connection(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	all, err := askEndpoints(ctx, config, func(ctx context.Context, client *clientv3.Client) (*pb.AlarmResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, o.etcd.Client.CommandTimeout)
 		defer cancel()
 		conn := client.ActiveConnection()
@@ -205,7 +204,12 @@ func endpointHealth(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 }
 
 func endpointStatus(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
-	all, err := askEndpoints(ctx, c, o, membersAtOnce, o.askStatus)
+	config, err := o.connection(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	all, err := askEndpoints(ctx, config, o.askStatus)
 	if err != nil {
 		return err
 	}
@@ -223,8 +227,19 @@ func (o *endpointOptions) askStatus(ctx context.Context, client *clientv3.Client
 // A member applies no writes while it hashes, and it keeps hashing after the client disconnects. Therefore there is no
 // default timeout, and no member is queried while another may still be hashing.
 func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
+	config, err := o.connection(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	// Find the endpoints that do not answer first, because that can be done for all of them together.
+	statuses, err := askEndpoints(ctx, config, o.askStatus)
+	if err != nil {
+		return err
+	}
+
 	busy := ""
-	all, err := askEndpoints(ctx, c, o, 1, func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
+	askHash := func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
 		if busy != "" {
 			return nil, fmt.Errorf("skipped, because another endpoint, %s, may still be computing its hash", busy)
 		}
@@ -245,8 +260,17 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 			busy = client.Endpoints()[0]
 		}
 		return answer, err
-	})
-	if err != nil {
+	}
+
+	var all []reply[*pb.HashKVResponse]
+	for _, s := range statuses {
+		r := reply[*pb.HashKVResponse]{endpoint: s.endpoint, err: s.err}
+		if s.err == nil {
+			r = askEndpoint(ctx, config, s.endpoint, askHash)
+		}
+		all = append(all, r)
+	}
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
@@ -56,53 +57,69 @@ func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) err
 	}
 	defer m.Client.Close()
 
-	list, endpoint, err := listFromAny(ctx, m, o.consistency == "l", o.cluster.Etcd.Client.CommandTimeout)
-	if err == nil {
-		return o.print(ctx, c, m, list, endpoint)
+	timeout := o.cluster.Etcd.Client.CommandTimeout
+	if c.IsTyped("consistency") || o.consistency == "s" {
+		answer := listFromAny(ctx, m, o.consistency == "l", timeout)
+		if answer.Err != nil {
+			return answer.Err
+		}
+		return o.print(ctx, c, m, answer.Value, answer.Endpoint)
 	}
 
-	if c.IsTyped("consistency") || o.consistency == "s" {
-		return err
+	answer, survivors := currentList(ctx, m, timeout)
+	switch {
+	case answer.Err == nil:
+		return o.print(ctx, c, m, answer.Value, answer.Endpoint)
+	case survivors == nil:
+		return answer.Err
 	}
-	return o.printSurvivors(ctx, c, m, err)
+	return o.printSurvivors(ctx, c, m, survivors)
 }
 
-// listFromAny tries the endpoints in turn. It returns the first member list that it gets, and the endpoint that sent it.
-func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, timeout time.Duration) (membership.List, string, error) {
-	var (
-		list membership.List
-		from string
-	)
-	err := etcdclient.NewEndpoints(m.Endpoints).Try(ctx, func(endpoint string) (err error) {
+// A listReply is a member list, and the endpoint that sent it.
+type listReply = etcdclient.Reply[membership.List]
+
+// listFromAny returns the member list of the first endpoint that has one.
+func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, timeout time.Duration) listReply {
+	return etcdclient.AskAny(ctx, m.Endpoints, func(ctx context.Context, endpoint string) (membership.List, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-
-		from = endpoint
-		list, err = m.Client.Members(ctx, endpoint, linearizable)
-		return err
+		return m.Client.Members(ctx, endpoint, linearizable)
 	})
-	if err != nil {
-		return membership.List{}, "", err
+}
+
+// currentList returns the linearizable member list. If that fails, it also returns an observation that has the list of at least
+// one member, or nil.
+func currentList(ctx context.Context, m *option.Cluster, timeout time.Duration) (answer listReply, survivors *membership.Observation) {
+	// A member without a leader refuses at once. The observation then waits for an election and for the other members together.
+	answer = listFromAny(clientv3.WithRequireLeader(ctx), m, true, timeout)
+	if answer.Err == nil {
+		return answer, nil
 	}
-	return list, from, nil
+
+	options := m.ObserveOptions()
+	options.Timeout = min(timeout, membership.AnswerTimeout)
+	seen, err := membership.Observe(ctx, m.Client, options)
+	switch {
+	case errors.Is(err, etcdclient.ErrSearching):
+		return listReply{Err: err}, nil
+	case err != nil || len(seen.Lists) == 0:
+		return answer, nil // the original error says why each endpoint failed
+	case seen.HasQuorum && !etcdclient.IsTimeout(answer.Err):
+		return listFromAny(ctx, m, true, timeout), seen // the election is over
+	}
+	return answer, seen
 }
 
 // printSurvivors prints the member list as seen by the members that still respond. If their lists differ, it prints
 // each list and returns an error.
-func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call, m *option.Cluster, why error) error {
-	seen, err := m.Observe(ctx)
-	if errors.Is(err, etcdclient.ErrSearching) {
-		return err
-	}
-	if err != nil || len(seen.Lists) == 0 {
-		return why // the original error says why each endpoint failed
-	}
-
+func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call, m *option.Cluster, seen *membership.Observation) error {
 	first := seen.Lists[0]
 	if !seen.HasQuorum {
 		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: this list comes from %s and may be out of date\n", holders(seen, first))
 	}
 
+	var err error
 	for _, other := range seen.Lists[1:] {
 		if !first.Same(&other) {
 			fmt.Fprintf(c.Stderr, "another list, of %s:\n", holders(seen, other))
@@ -113,11 +130,15 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 		}
 	}
 
-	endpoint := ""
-	if m := seen.Member(first.MemberID); m != nil {
-		endpoint = m.Endpoint
+	return errors.Join(o.print(ctx, c, m, first, sourceOf(seen, first)), fail.WithHint(err, "etcdha member status"))
+}
+
+// sourceOf returns the endpoint that has sent a member list.
+func sourceOf(o *membership.Observation, list membership.List) string {
+	if m := o.Member(list.MemberID); m != nil {
+		return m.Endpoint
 	}
-	return errors.Join(o.print(ctx, c, m, first, endpoint), fail.WithHint(err, "etcdha member status"))
+	return ""
 }
 
 // holders returns the comma-separated names of the members that report the given member list.
