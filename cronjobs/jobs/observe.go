@@ -139,7 +139,10 @@ func (w *Worker) observeStore(ctx context.Context, s *configuredStore) status.St
 }
 
 func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation) {
-	o, err := w.observe(ctx)
+	witnesses := w.newWitnessCall(ctx)
+	defer witnesses.stop()
+
+	o, err := w.observeWith(ctx, witnesses.start)
 	seen.Remedies = w.remedies()
 	work := w.unfinishedOnHost()
 	if err != nil {
@@ -175,7 +178,7 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 	if len(stale) == 0 {
 		stale, _ = w.staleFindings(ctx, o)
 	}
-	seen.Remedies.CutOff = w.findCutOff(ctx, o)
+	seen.Remedies.CutOff = w.findCutOff(ctx, o, witnesses)
 
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()

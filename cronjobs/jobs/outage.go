@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,7 +28,7 @@ const witnessWait = 15 * time.Second
 
 // findCutOff returns the names of the leaderless members if the rest of the cluster is still serving, and otherwise "".
 // It uses the same evidence as etcdha recover: new writes to the stores, and the Kubernetes API.
-func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) string {
+func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation, early *witnessCall) string {
 	var names []string
 	var revision int64
 	unseen, voters := 0, 0
@@ -51,26 +52,34 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 		return ""
 	}
 
-	if w.watch == nil {
-		w.watch = &observe.Watch{Now: w.Now, Patience: witnessWait, Read: func(ctx context.Context) (source.Pulse, error) {
-			pulse, err := w.readPulse(ctx)
-			if pulse.Cluster != fmt.Sprintf("%x", o.ClusterID) {
-				return source.Pulse{}, err
-			}
-			return pulse, nil
-		}}
-		if isOnHost(&w.cluster) {
-			w.watch.Kubeconfig = host.AdminKubeconfig()
-		}
-	}
-
 	ctx, cancel := w.reserveTime(ctx)
 	defer cancel()
 
-	if w.watch.Ask(ctx).Evidence(revision) == "" {
+	witnesses, isAsked := early.wait(ctx, o.ClusterID)
+	if !isAsked {
+		w.watch = cmp.Or(w.watch, w.newWatch(o.ClusterID, witnessWait))
+		witnesses = w.watch.Ask(ctx)
+	}
+
+	if witnesses.Evidence(revision) == "" {
 		return ""
 	}
 	return strings.Join(names, " and ")
+}
+
+// newWatch returns a watch for signs that a cluster is still serving.
+func (w *Worker) newWatch(clusterID uint64, patience time.Duration) *observe.Watch {
+	watch := &observe.Watch{Now: w.Now, Patience: patience, Read: func(ctx context.Context) (source.Pulse, error) {
+		pulse, err := w.readPulse(ctx)
+		if pulse.Cluster != fmt.Sprintf("%x", clusterID) {
+			return source.Pulse{}, err
+		}
+		return pulse, nil
+	}}
+	if isOnHost(&w.cluster) {
+		watch.Kubeconfig = host.AdminKubeconfig()
+	}
+	return watch
 }
 
 func isOnHost(c *config.Cluster) bool { return c.Local != "" || c.OfHost }

@@ -26,6 +26,13 @@ type Watch struct {
 	hasGrown    bool
 }
 
+// Begin reads the stores for the first time. If it is called before [Watch.Ask], the wait for the Kubernetes API counts towards
+// the patience.
+func (w *Watch) Begin(ctx context.Context) {
+	w.began = w.Now()
+	w.read(ctx)
+}
+
 // Ask collects evidence from the Kubernetes API, and then from the stores. A failed request yields no evidence.
 func (w *Watch) Ask(ctx context.Context) recovery.Witnesses {
 	served := apiserver.ServedRevision(ctx, w.Kubeconfig)

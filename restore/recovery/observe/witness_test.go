@@ -42,3 +42,21 @@ func TestChangeLogShowsWhetherAClusterIsRunning(t *testing.T) {
 		})
 	}
 }
+
+// A command begins its watch while it waits for the members. It does not wait for the stores again after that.
+func TestWatchThatHasBegunEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reads := 0
+		read := func(context.Context) (source.Pulse, error) {
+			reads++
+			return source.Pulse{Revision: 5, Time: time.Unix(1, 0), Due: time.Now().Add(source.PulseGap)}, nil
+		}
+
+		watch := Watch{Read: read, Now: time.Now, Patience: 4 * time.Second}
+		watch.Begin(t.Context())
+		time.Sleep(5 * time.Second)
+		if w := watch.Ask(t.Context()); w.Grows || reads != 2 {
+			t.Errorf("got %+v after %d reads, want no growth after 2", w, reads)
+		}
+	})
+}
