@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/must"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -39,6 +40,7 @@ type fakeMember struct {
 	readErr  error                  // of a linearizable read
 	logged   func(*pb.AlarmRequest) // may be nil
 	electing int32                  // number of the first statuses, which have no leader
+	delay    time.Duration          // of each member list
 
 	elsewhere atomic.Bool // another member answers once
 
@@ -93,7 +95,10 @@ func (m *fakeMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespo
 	return m.status, nil
 }
 
-func (m *fakeMember) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+func (m *fakeMember) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	if err := timer.Sleep(ctx, m.delay); err != nil {
+		return nil, err
+	}
 	if r.Linearizable {
 		return nil, fmt.Errorf("the member list has to be read without quorum")
 	}

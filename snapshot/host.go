@@ -78,6 +78,12 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 	}
 
 	err := c.locate(ctx, h)
+	if err != nil && h.From == FromHost && len(c.skipped) > 0 { // the member on this host may be slow
+		if err := c.connectSkipped(ctx); err != nil {
+			return nil, err
+		}
+		err = c.locate(ctx, h)
+	}
 	if h.From != FromHost {
 		h.logOnce(c.log, err)
 		return c.Choose(ctx, emergency)

@@ -34,6 +34,7 @@ type Member struct {
 	file string
 
 	clientURLs map[string][]string // the client URLs of all members of the cluster, keyed by member id
+	advertised []string            // the same, from this member's own list
 }
 
 // IDString returns the member's id as etcdctl prints it.
@@ -80,6 +81,9 @@ type Cluster struct {
 	Members []*Member
 	config  etcdclient.Config
 	log     *slog.Logger
+
+	skipped  []string // the endpoints that [Connect] has not waited for
+	timedOut []string // the endpoints that have used up their timeout
 }
 
 // Newest returns the member with the highest raft index. Use this member's status for [Catalog.SameLife]. With the status of a
@@ -97,116 +101,6 @@ func (c *Cluster) HasLeader() bool {
 // CommandTimeout, which limits each short request. CACert, Cert and Key name the TLS files. User and Password are the
 // login credentials.
 type EtcdConfig = etcdclient.Config
-
-// Connect asks every endpoint of config for its status, all at the same time. It is an
-// error if none answers, or if they belong to different clusters. If only some do not
-// answer, Connect logs them.
-func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster, error) {
-	if len(config.Endpoints) == 0 || config.CommandTimeout <= 0 {
-		return nil, fail.Usagef("connect to etcd: the configuration needs an endpoint and a positive command timeout")
-	}
-
-	members := make([]*Member, len(config.Endpoints))
-	errs := make([]error, len(config.Endpoints))
-	var wg fail.Group
-	for i, endpoint := range config.Endpoints {
-		wg.Go(func() { members[i], errs[i] = connect(ctx, config, endpoint) })
-	}
-	wg.Wait()
-	if err := ctx.Err(); err != nil { // gRPC does not return the context's own error
-		return nil, err
-	}
-
-	c := &Cluster{config: config, log: log}
-	for i, m := range members {
-		if errs[i] != nil {
-			continue
-		}
-		c.Members = append(c.Members, m)
-	}
-
-	if len(c.Members) == 0 {
-		for i, endpoint := range config.Endpoints {
-			wg.Go(func() { errs[i] = config.Silence(ctx, endpoint, errs[i]) })
-		}
-		wg.Wait()
-		return nil, fmt.Errorf("connect to etcd: %w", errors.Join(errs...))
-	}
-
-	c.ID = c.Members[0].Status.Header.ClusterId
-	for _, err := range errs {
-		if err != nil {
-			log.Warn("endpoint does not answer", "error", err)
-		}
-	}
-
-	if err := c.checkOneCluster(); err != nil {
-		c.Close()
-		return nil, err
-	}
-
-	c.loadNames(ctx)
-	return c, nil
-}
-
-func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*Member, error) {
-	client, err := config.Dial(endpoint)
-	if err != nil {
-		return nil, err
-	}
-
-	m := &Member{Endpoint: endpoint, client: client, config: config}
-	ctx, cancel := m.withTimeout(ctx)
-	defer cancel()
-	if m.isRemoved(ctx) {
-		err = fail.WithHint(fmt.Errorf("%s: this member was removed from the cluster", endpoint),
-			"specify the client URLs of the cluster's current members")
-	} else {
-		m.Status, err = m.status(ctx)
-	}
-	if err != nil {
-		_ = client.Close()
-		return nil, err
-	}
-
-	m.ID = m.Status.Header.MemberId
-	return m, nil
-}
-
-// reconnect replaces the connection. If the member has restarted, the first request on the old connection can fail.
-func (m *Member) reconnect(ctx context.Context) error {
-	fresh, err := connect(ctx, m.config, m.Endpoint)
-	if err != nil {
-		return err
-	}
-	if fresh.ID != m.ID {
-		_ = fresh.client.Close()
-		return fmt.Errorf("%s: this endpoint now reaches member %s instead of member %s", m.Endpoint, fresh.IDString(), m.IDString())
-	}
-
-	_ = m.client.Close() // no request is in flight
-	m.client = fresh.client
-	return nil
-}
-
-// isRemoved reports whether the member is no longer in its own member list. Such a member still answers for
-// a second, and panics if it is asked for its status.
-func (m *Member) isRemoved(ctx context.Context) bool {
-	resp, err := pb.NewClusterClient(m.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
-	id := resp.GetHeader().GetMemberId() // a proxy reports member id 0
-	return err == nil && id != 0 && !slices.ContainsFunc(resp.Members, func(listed *pb.Member) bool { return listed.ID == id })
-}
-
-func (c *Cluster) checkOneCluster() error {
-	first := c.Members[0]
-	for _, m := range c.Members[1:] {
-		if id := m.Status.Header.ClusterId; id != c.ID {
-			return fail.WithHint(fail.Usagef("the endpoints belong to different clusters: %s is in cluster %x, but %s is in cluster %x",
-				first.Endpoint, c.ID, m.Endpoint, id), "specify endpoints from a single cluster")
-		}
-	}
-	return nil
-}
 
 // listMembers returns the member list from the first member that responds, or nil. It does not need quorum.
 func (c *Cluster) listMembers(ctx context.Context) []*pb.Member {
@@ -236,37 +130,6 @@ func (c *Cluster) loadNames(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// Discover connects to the members that are not among the endpoints, using the client URLs in the member list. It
-// returns the names of the members that do not respond.
-func (c *Cluster) Discover(ctx context.Context) (unreachable []string) {
-	for _, listed := range c.listMembers(ctx) {
-		known := slices.ContainsFunc(c.Members, func(m *Member) bool { return m.ID == listed.ID })
-		if known {
-			continue
-		}
-
-		for _, url := range listed.ClientURLs {
-			m, err := connect(ctx, c.config, url)
-			if err == nil && m.ID == listed.ID && m.Status.Header.ClusterId == c.ID {
-				m.Name = listed.Name
-				m.clientURLs = c.Members[0].clientURLs
-				c.Members = append(c.Members, m)
-				known = true
-				break
-			}
-			if err == nil { // the URL reached a different member, through a tunnel or a loopback address
-				_ = m.client.Close()
-			}
-		}
-
-		if !known {
-			unreachable = append(unreachable, fmt.Sprintf("%s (%x)", listed.Name, listed.ID))
-		}
-	}
-
-	return unreachable
 }
 
 // Shares reports whether the cluster has a member id in common with a snapshot's member list. Ids are derived from
@@ -308,6 +171,18 @@ func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 		return c.Members[0], nil
 	}
 
+	m, err := c.chooseCurrent(ctx)
+	if errors.Is(err, fail.ErrUnsafe) && len(c.skipped) > 0 {
+		if err := c.connectSkipped(ctx); err != nil {
+			return nil, err
+		}
+		return c.chooseCurrent(ctx)
+	}
+	return m, err
+}
+
+// chooseCurrent implements [Cluster.Choose] for the members that are connected.
+func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 	c.awaitLeader(ctx)
 	candidates, err := c.withoutCorrupt(ctx, slices.Clone(c.Members))
 	if err != nil {
@@ -351,6 +226,8 @@ const (
 
 // awaitLeader polls the members until one of them reports a leader, for at most electionTime. This keeps an election
 // from being mistaken for a loss of quorum.
+//
+// It polls only once if half of the endpoints have timed out. The others have had that time for an election.
 func (c *Cluster) awaitLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
@@ -360,6 +237,10 @@ func (c *Cluster) awaitLeader(ctx context.Context) {
 			if s, err := m.status(ctx); err == nil && s.Header.MemberId == m.ID {
 				m.Status = s
 			}
+		}
+
+		if len(c.timedOut) >= len(c.Members) {
+			return
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
@@ -26,7 +25,7 @@ import (
 // kube-apiserver that systemd runs. The paths are quoted for use in the configuration file.
 func findFiles(ctx context.Context, cluster *snapshot.Cluster) (presets, quoted []string) {
 	// reportKeys warns later if the backups lack keys.
-	found, _ := backup.Contents{}.FindClusterFiles(ctx, cluster.ID, option.EndpointsOf(cluster))
+	found, _ := backup.Contents{}.FindClusterFiles(ctx, cluster.ID, cluster.Endpoints())
 
 	for _, entry := range found {
 		if !config.IsFilesWord(entry) {

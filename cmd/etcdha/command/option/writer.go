@@ -78,9 +78,9 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 		}
 	}
 	if w.IsOptional {
-		return w.saveOptional(ctx, s, EndpointsOf(cluster))
+		return w.saveOptional(ctx, s, cluster.Endpoints())
 	}
-	return w.Save(ctx, s, EndpointsOf(cluster))
+	return w.Save(ctx, s, cluster.Endpoints())
 }
 
 // Save calls [snapshot.Save]. It adds files from this host to the backup, and also the daemon's configuration and secrets.
@@ -133,12 +133,4 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, clientURLs []
 		s.Log.Warn("the backup omits files that are listed in "+w.settings.File, "error", filesErr)
 	}
 	return saved, err
-}
-
-// EndpointsOf returns the client URLs at which the members have answered.
-func EndpointsOf(cluster *snapshot.Cluster) (all []string) {
-	for _, m := range cluster.Members {
-		all = append(all, m.Endpoint)
-	}
-	return all
 }

@@ -169,7 +169,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		c.Log.Info("streaming", "member", s.Member.String(), "role", console.Role(s.Member), "size", console.Size(s.Member.Status.DbSize))
 	}
 
-	saved, err := writer.Save(ctx, s, option.EndpointsOf(cluster))
+	saved, err := writer.Save(ctx, s, cluster.Endpoints())
 	if saved != nil {
 		o.result.add(saved, s.File)
 		err = errors.Join(err, o.print(c, s, saved, urls))
