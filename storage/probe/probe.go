@@ -16,6 +16,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -25,8 +27,8 @@ const (
 	// leader election.
 	writers = 16
 
-	// roundTrips is the number of small objects that are written and read back, one after another.
-	roundTrips = 5
+	// smallObjects is the number of objects with which the round trip and the listing are each tested.
+	smallObjects = 5
 
 	// bulkSize is the size in bytes of the largest object that measures throughput. It is uploaded in several parts.
 	bulkSize = 32 << 20
@@ -133,21 +135,37 @@ func (p *prober) runStep(ctx context.Context, step step) error {
 	return nil
 }
 
-// checkRoundTrip puts small objects and reads them back.
+// together calls do with the numbers from 0 to n-1 at the same time, so that their round trips overlap. It returns the first error.
+func together(n int, do func(i int) error) error {
+	var group errgroup.Group
+	for i := range n {
+		group.Go(func() (err error) {
+			defer fail.Catch(&err)
+			return do(i)
+		})
+	}
+	return group.Wait()
+}
+
+// checkRoundTrip puts small objects and reads them back. It times the first one, which has the store to itself.
 func (p *prober) checkRoundTrip(ctx context.Context) (string, error) {
 	start := p.Now()
-	for i := range roundTrips {
-		key := p.roundTripKey(i)
-		if err := p.store.Put(ctx, key, bytes.NewReader([]byte(key))); err != nil {
-			return "", err
-		}
-		if err := p.checkContent(ctx, key, []byte(key)); err != nil {
-			return "", err
-		}
+	if err := p.putAndRead(ctx, p.roundTripKey(0)); err != nil {
+		return "", err
 	}
+	took := p.Now().Sub(start)
 
-	each := p.Now().Sub(start) / roundTrips
-	return fmt.Sprintf("a small object was written and read back in %v", each.Round(time.Millisecond)), nil
+	if err := together(smallObjects-1, func(i int) error { return p.putAndRead(ctx, p.roundTripKey(1+i)) }); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("a small object was written and read back in %v", took.Round(time.Millisecond)), nil
+}
+
+func (p *prober) putAndRead(ctx context.Context, key string) error {
+	if err := p.store.Put(ctx, key, bytes.NewReader([]byte(key))); err != nil {
+		return err
+	}
+	return p.checkContent(ctx, key, []byte(key))
 }
 
 // roundTripKey returns the key of the i-th object of the round-trip test. The key is also the object's content.
@@ -212,25 +230,29 @@ func content(i int) []byte { return fmt.Appendf(nil, "writer %d", i) }
 
 // checkListing writes objects and checks that each object is listed immediately.
 func (p *prober) checkListing(ctx context.Context) (string, error) {
-	for i := range roundTrips {
-		key := path.Join(p.prefix, fmt.Sprintf("list-%d", i))
-		if err := p.store.Put(ctx, key, bytes.NewReader(content(i))); err != nil {
-			return "", err
-		}
+	if err := together(smallObjects, func(i int) error { return p.putAndList(ctx, i) }); err != nil {
+		return "", err
+	}
+	return "an object is listed as soon as it exists", nil
+}
 
-		listed := false
-		for o, err := range p.store.List(ctx, p.prefix+"/list-") {
-			if err != nil {
-				return "", err
-			}
-			listed = listed || o.Key == key && o.Size == int64(len(content(i)))
-		}
-		if !listed {
-			return "", fmt.Errorf("%s is not listed after it was written", key)
-		}
+func (p *prober) putAndList(ctx context.Context, i int) error {
+	key := path.Join(p.prefix, fmt.Sprintf("list-%d", i))
+	if err := p.store.Put(ctx, key, bytes.NewReader(content(i))); err != nil {
+		return err
 	}
 
-	return "an object is listed as soon as it exists", nil
+	listed := false
+	for o, err := range p.store.List(ctx, p.prefix+"/list-") {
+		if err != nil {
+			return err
+		}
+		listed = listed || o.Key == key && o.Size == int64(len(content(i)))
+	}
+	if !listed {
+		return fmt.Errorf("%s is not listed after it was written", key)
+	}
+	return nil
 }
 
 // measureThroughput measures the upload and download speed with incompressible objects. They grow for as long as the store
@@ -361,13 +383,18 @@ func (p *prober) cleanUp(ctx context.Context) error {
 
 // deleteBelow deletes all unlocked objects below dir.
 func (p *prober) deleteBelow(ctx context.Context, dir string) error {
+	var keys []string
 	for o, err := range p.store.List(ctx, dir+"/") {
-		if err == nil {
-			err = p.store.Delete(ctx, o.Key)
-		}
-		if err != nil && !errors.Is(err, storage.ErrLocked) {
+		if err != nil {
 			return err
 		}
+		keys = append(keys, o.Key)
 	}
-	return nil
+
+	return together(len(keys), func(i int) error {
+		if err := p.store.Delete(ctx, keys[i]); !errors.Is(err, storage.ErrLocked) {
+			return err
+		}
+		return nil
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -244,4 +245,18 @@ func TestTheSpeedOfASlowStoreIsMeasuredInTime(t *testing.T) {
 			t.Errorf("at %s, the test takes %s, want at most 25s", want, took)
 		}
 	}
+}
+
+func TestIndependentRequestsShareTheirRoundTrips(t *testing.T) {
+	const most = 21 // one request after the other would need 46
+
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		_, err := run(t, storagetest.Far{Store: openDir(t)})
+		expect.NoError(t, err)
+
+		if trips := time.Since(began) / storagetest.RoundTrip; trips > most {
+			t.Errorf("waited for %d round trips, want at most %d", trips, most)
+		}
+	})
 }
