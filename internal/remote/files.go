@@ -2,11 +2,15 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // Files transfers the files of a host.
@@ -43,13 +47,17 @@ type Chunk struct {
 // chunkSize is the size of a [Chunk] in bytes. Even a slow link transfers a chunk well within [idleTimeout].
 const chunkSize = 1 << 20
 
+// window is the number of chunks that share a round trip. It is more than ssh lets travel at once, so the link limits a copy.
+const window = 8
+
 // Read returns the chunk of the file at.File that starts at at.Offset.
 func (c *Conn) Read(ctx context.Context, at Chunk) (chunk Chunk, _ error) {
 	err := c.call(ctx, "Read", at, &chunk)
 	return chunk, err
 }
 
-// Write writes a chunk, and truncates the file at the end of the chunk. A new file is readable only by root.
+// Write writes a chunk. The chunk at offset 0 truncates the file at its end, and later chunks may follow in any order. A new file
+// is readable only by root.
 func (c *Conn) Write(ctx context.Context, chunk Chunk) error {
 	return c.call(ctx, "Write", chunk, new(bool))
 }
@@ -76,18 +84,48 @@ func (s *server) Copy(names [2]string, _ *bool) error {
 	return copyChunks(func(c Chunk) error { return s.Write(c, nil) }, names[0], readFile, names[1])
 }
 
-// copyChunks copies the file source to the file target, one chunk at a time. A short chunk marks the end of the file.
+// copyChunks copies the file source to the file target. A short chunk marks the end of the file.
 func copyChunks(write func(Chunk) error, target string, read func(Chunk) (Chunk, error), source string) error {
-	for offset := int64(0); ; offset += chunkSize {
-		c, err := read(Chunk{File: source, Offset: offset})
+	// The first chunk travels alone, because it truncates the target.
+	first, err := read(Chunk{File: source})
+	if err != nil {
+		return err
+	}
+	first.File = target
+	if err := write(first); err != nil || first.End < chunkSize {
+		return err
+	}
+
+	for offset := int64(chunkSize); ; offset += window * chunkSize {
+		chunks := make([]Chunk, window)
+		err := together(window, func(i int) (err error) {
+			chunks[i], err = read(Chunk{File: source, Offset: offset + int64(i)*chunkSize})
+			chunks[i].File = target
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		c.File = target
-		if err := write(c); err != nil || c.End < offset+chunkSize {
+
+		last := slices.IndexFunc(chunks, func(c Chunk) bool { return c.End < c.Offset+chunkSize })
+		if last >= 0 {
+			chunks = chunks[:last+1]
+		}
+		if err := together(len(chunks), func(i int) error { return write(chunks[i]) }); err != nil || last >= 0 {
 			return err
 		}
 	}
+}
+
+// together calls do with the numbers from 0 to n-1 at the same time, and returns the error of the lowest one that fails.
+func together(n int, do func(i int) error) error {
+	errs := make([]error, n)
+	var all fail.Group
+	for i := range n {
+		all.Go(func() { errs[i] = do(i) })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
 }
 
 // Read implements [Conn.Read].
@@ -127,6 +165,20 @@ func (s *server) Write(c Chunk, _ *bool) error {
 		return err
 	}
 
-	_, err = f.WriteAt(c.Data, c.Offset)
-	return errors.Join(err, f.Truncate(c.End), f.Close())
+	return errors.Join(writeChunk(f, c), f.Close())
+}
+
+func writeChunk(f *os.File, c Chunk) error {
+	if _, err := f.WriteAt(c.Data, c.Offset); err != nil {
+		return err
+	}
+
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if c.Offset > 0 && info.Size() >= c.End { // a later chunk may have come first
+		return nil
+	}
+	return f.Truncate(c.End)
 }

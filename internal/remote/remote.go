@@ -26,7 +26,7 @@ const (
 	idleTimeout = 20 * time.Second
 )
 
-// A Conn is a connection to a host. It runs one request at a time.
+// A Conn is a connection to a host. It runs one [Request] at a time.
 type Conn struct {
 	process  *process
 	client   *rpc.Client
@@ -75,13 +75,26 @@ func (c *Conn) call(ctx context.Context, method string, request, reply any) erro
 // pollProgress polls the server for progress and reports it, until the connection ends.
 func (c *Conn) pollProgress() {
 	for range time.Tick(heartbeatInterval) {
-		var line string
-		err := c.client.Call("host.Progress", true, &line)
+		line, err := c.askProgress()
 		if err != nil {
 			return
 		}
 		if report := c.progress.Load(); report != nil {
 			(*report)(line)
+		}
+	}
+}
+
+// askProgress returns the server's progress. On a slow link, the reply may queue behind chunks for longer than [idleTimeout].
+// askProgress therefore keeps sending heartbeats while it waits.
+func (c *Conn) askProgress() (line string, _ error) {
+	call := c.client.Go("host.Progress", true, &line, nil)
+	for {
+		select {
+		case <-call.Done:
+			return line, call.Error
+		case <-time.After(idleTimeout / 4):
+			c.client.Go("host.Progress", true, new(string), nil)
 		}
 	}
 }

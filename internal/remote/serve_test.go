@@ -100,7 +100,8 @@ func TestServe(t *testing.T) {
 
 func TestCopy(t *testing.T) {
 	conns, dir := connect(t), t.TempDir()
-	for _, data := range [][]byte{{}, make([]byte, chunkSize), slices.Concat([]byte("a"), make([]byte, 2*chunkSize), []byte("b\x00"))} {
+	sparse := slices.Concat([]byte("a"), make([]byte, 2*chunkSize), []byte("b\x00"))
+	for _, data := range [][]byte{{}, make([]byte, chunkSize), sparse, bytes.Repeat(sparse, window)} {
 		expect.NoError(t, os.WriteFile(dir+"/source", data, 0o600))
 		for _, to := range conns {
 			target := filepath.Join(t.TempDir(), "wal", "copy")
