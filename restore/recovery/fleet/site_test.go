@@ -67,6 +67,7 @@ type node struct {
 	logins  []string                 // the arguments of ssh that reach it
 	backups []*recovery.Backup       // newest first
 	answers map[string]remote.Result // by the beginning of a command
+	cached  []string                 // the commands that could use the cached backup
 	isFull  bool                     // its disk
 	isBusy  bool                     // its temporary directories cannot be emptied
 
@@ -203,6 +204,9 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 		command += " +login"
 	}
 	s.commands = append(s.commands, command)
+	if r.Settings.Backups.CacheDir != "" {
+		s.cached = append(s.cached, command)
+	}
 
 	for prefix, answer := range s.answers {
 		if strings.HasPrefix(command, prefix) {

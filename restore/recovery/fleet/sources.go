@@ -108,13 +108,38 @@ func (f *Fleet) removeOldSpool(ctx context.Context, c *hostConn) {
 	}
 }
 
+// hasRoomForCache reports whether the disk of a salvage can also hold the cached backup, with a wide margin.
+func hasRoomForCache(s *recovery.Salvage) bool {
+	const (
+		otherFiles = 3       // the cached backup, its temporary copy, and the salvaged snapshot
+		walSize    = 1 << 30 // more than the raft log of a member usually has
+		margin     = 2
+	)
+
+	if s.On.Backup == nil {
+		return false
+	}
+
+	need := otherFiles * s.On.Backup.Size
+	for _, h := range s.From {
+		need += h.Etcd.Data.Size + walSize
+	}
+	return s.On.Free >= margin*need
+}
+
 // runSalvage copies the data directories to one host, and makes a snapshot there.
 func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	defer f.announce(s.On.Name, "copy the data directories and salvage them")()
 
 	c := f.connection(s.On)
 	copies := path.Join(s.On.Workspace, "copies")
-	c.emptyCache(ctx)
+
+	// The salvage compares the data with the backup. The cache saves it a second download, and must then make room for the restore.
+	if !hasRoomForCache(s) {
+		c.emptyCache(ctx)
+	}
+	defer c.emptyCache(ctx)
+
 	if err := c.TempDir(ctx, s.On.Workspace); err != nil {
 		return err
 	}
@@ -150,8 +175,10 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 		}
 	}
 
-	r := etcdha(recovery.Restore.Limit(size), args...)
-	err := c.decode(ctx, f.withStores(r, c, f.storesOf(s.On)...), &result)
+	r := f.withStores(etcdha(recovery.Restore.Limit(size), args...), c, f.storesOf(s.On)...)
+	r.Settings.Backups.CacheDir = c.cacheDir
+
+	err := c.decode(ctx, r, &result)
 	s.Verdict = result.Verdict
 	s.Revision = result.Snapshot.CertainRevision
 	s.Time = result.Snapshot.CertainTime

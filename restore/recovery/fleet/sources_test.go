@@ -134,6 +134,22 @@ func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 	})
 }
 
+func TestASalvageDownloadsTheBackupAgainOnlyOnASmallDisk(t *testing.T) {
+	for free, wantCached := range map[int64]int{100 << 30: 2, 2 << 30: 1} {
+		s, cp2 := afterPowerCut(t)
+		cp2.backups = twoBackups()
+		cp2.Free = free
+		cp2.answers = map[string]remote.Result{"etcdha restore salvage": {Stdout: `{"verdict": "complete"}`}, inspectLine: sound}
+
+		expect.NoError(t, s.connect("192.0.2.1"))
+		s.observe()
+
+		equal(t, "salvages", len(s.ran(cp2, "restore salvage")), 1)
+		equal(t, "times that the cache was made or emptied", len(s.ran(cp2, "empty /workspace-spool")), 2)
+		s.with(func() { equal(t, "commands that share one download", len(cp2.cached), wantCached) })
+	}
+}
+
 func TestNothingIsSalvagedFromIncompleteCopies(t *testing.T) {
 	s, cp2 := afterPowerCut(t)
 	cp2.isFull = true
