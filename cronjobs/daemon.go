@@ -93,6 +93,9 @@ type Candidate struct {
 	// be nil.
 	Stays func() bool
 
+	// MayOverlap spares the wait before the first term; see [election.Options.MayOverlap].
+	MayOverlap bool
+
 	// Failures returns what the holder of the lock publishes for other processes; see [status.Failure]. May be nil.
 	Failures func() []status.Failure
 }

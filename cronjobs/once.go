@@ -132,6 +132,7 @@ func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (reco
 	var holder string // name of the instance that holds the lock
 	var ran, alarmed bool
 	e := d.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isEligible, Due: c.overdueTurns, Failures: c.publishedFailures,
+		MayOverlap: !job.Traits().NeedsLock, // a backup too many does no harm
 		Taken: func(who string) {
 			holder = who
 			if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {

@@ -227,6 +227,8 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 	return elector{registry: registry, Elector: election.New(election.Options{
 		Cluster: c.Name, Self: registry.Instance, Registry: registry,
 		Idle: of.Idle, Fit: of.Fit, CutOff: of.CutOff, Stays: of.Stays, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
+		MayOverlap: of.MayOverlap,
+
 		LeaseDuration: s.Election.Lease, RenewDeadline: s.Election.Renew, RetryPeriod: s.Election.Retry,
 		Now: s.Jobs.Now, Log: s.log,
 	})}

@@ -18,7 +18,8 @@
 //
 // The two instances must not work at the same time. A new lock holder therefore starts work no earlier than one lease duration
 // after it first saw the lock held, by itself or by another instance. A process waits in this way after it starts, and after
-// each alarm that it has seen. It does not wait for an alarm that began and ended between two of its requests to etcd.
+// each alarm that it has seen. It does not wait for an alarm that began and ended between two of its requests to etcd, or
+// with [Options.MayOverlap].
 package election
 
 import (
@@ -141,6 +142,10 @@ type Options struct {
 
 	// Alarmed is called whenever the lock is free but an etcd alarm blocks it. It may be nil.
 	Alarmed func()
+
+	// MayOverlap is set if the work does no harm beside that of an instance without the lock. A term then starts as soon as the lock
+	// is held.
+	MayOverlap bool
 
 	// See [Check] for valid durations. The locks of the Registry must use the same LeaseDuration.
 	LeaseDuration, RenewDeadline, RetryPeriod time.Duration

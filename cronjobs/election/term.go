@@ -43,6 +43,10 @@ func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Contex
 // The wait is necessary even if etcd has no alarm now, because an alarm may have just ended. etcd cannot tell when an
 // alarm ended, because its history has revisions but no timestamps.
 func (e *Elector) waitForUnlockedTerms(ctx context.Context) error {
+	if e.o.MayOverlap {
+		return nil
+	}
+
 	e.noteLockTaken()
 	return timer.Sleep(ctx, e.unlockedTermsEnd.Sub(e.o.Now()))
 }
