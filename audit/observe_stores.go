@@ -128,9 +128,7 @@ func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backu
 	var newest *snapshot.Backup
 	best := status.Failed
 	for i, b := range slices.Backward(all) {
-		isRehearsed := !b.ReportedAt(snapshot.ReportRehearsal).IsZero()
-		mayBeBetter := best < status.Verified || best < status.Rehearsed && isRehearsed
-		if seen[i].Emergency || !b.Trusted() || !mayBeBetter {
+		if seen[i].Emergency || !b.Trusted() || highestPossible(b) <= best {
 			continue
 		}
 
@@ -149,6 +147,17 @@ func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backu
 	}
 
 	return newest, nil
+}
+
+// highestPossible returns the highest rung that the names of a backup's reports allow.
+func highestPossible(b *snapshot.Backup) status.Rung {
+	switch {
+	case !b.ReportedAt(snapshot.ReportRehearsal).IsZero():
+		return status.Rehearsed
+	case b.HasFullReport():
+		return status.Verified
+	}
+	return status.Sampled
 }
 
 // newDatabase describes etcd's database as of the newest backup. It detects compactions by comparing that backup with

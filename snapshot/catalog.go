@@ -5,19 +5,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -37,10 +31,6 @@ func dataName(f seal.Format) string { return dataStem + f.Suffix() }
 // maxSmallObject is the size limit for reading a record or a signature, in bytes.
 const maxSmallObject = 4 << 20
 
-// parallelReads is how many small objects are read at the same time, to hide the
-// round trips of a remote store.
-const parallelReads = 8
-
 // Catalog gives access to the backups of one named cluster in a store.
 type Catalog struct {
 	Store   storage.Store
@@ -54,6 +44,10 @@ type Catalog struct {
 	// Identities decrypt backups. Without them, encrypted backups can still be
 	// listed, compared with their manifest, and copied.
 	Identities *seal.Identities
+
+	// ListsRecent lets the catalog omit old backups of a very long lineage, so that its memory does not grow with the store. It
+	// keeps the backups that a save depends on. Do not set it to read, copy or prune backups.
+	ListsRecent bool
 
 	// CacheDir is a private, temporary directory for decoded snapshots, or "" for no cache. If there is ample disk space, Fetch
 	// keeps a decompressed and decrypted copy of each snapshot that it has to decode. Later calls read the cached file instead of
@@ -77,6 +71,8 @@ type Catalog struct {
 
 	// Progress reports the progress of Fetch and Copy. Fetch counts decoded bytes, and Copy counts stored bytes. It may be nil.
 	Progress func(done, total int64)
+
+	remembered *rememberedListings // nil unless [Catalog.ListOnce] was called
 }
 
 // Backup is a committed backup. A backup is committed once its manifest is stored.
@@ -85,6 +81,7 @@ type Backup struct {
 	prefix  string
 	reports []string // object keys, oldest first
 	holds   []string // object keys of holds and releases
+	entry   *entry   // nil if the backup does not come from a listing
 }
 
 // Problem is a backup that cannot be read.
@@ -98,197 +95,11 @@ func backupPrefix(cluster, lineage, id string) string {
 	return path.Join(cluster, lineage, snapshotsDir, id)
 }
 
-// entry groups the objects that are stored under one backup id. The manifest may be missing.
-type entry struct {
-	prefix  string
-	objects []storage.Object
-}
-
-func (e *entry) id() string { return path.Base(e.prefix) }
-
-func (e *entry) lineage() string { return path.Base(path.Dir(path.Dir(e.prefix))) }
-
-func (e *entry) isCommitted() bool {
-	return slices.ContainsFunc(e.objects, func(o storage.Object) bool { return o.Key == path.Join(e.prefix, manifestName) })
-}
-
-// keysIn returns the sorted object keys in a subdirectory of the entry.
-func (e *entry) keysIn(dir string) []string {
-	var keys []string
-	for _, o := range e.objects {
-		if path.Dir(o.Key) == path.Join(e.prefix, dir) {
-			keys = append(keys, o.Key)
-		}
-	}
-	return keys
-}
-
-// ErrForeign means that the search for backups was abandoned because the store has too many unrelated objects.
-var ErrForeign = errors.New("found many unrelated objects in the store, but no backups")
-
-// maxForeign is the number of consecutive objects from other programs after which a search for backups gives up. Listing
-// that many objects takes ten S3 requests.
-const maxForeign = 10_000
-
-// isEtcdhaKey reports whether an object key belongs to a backup, a change log or a job. parts is the key split at slashes.
-func isEtcdhaKey(parts []string) bool {
-	return len(parts) >= 4 && (parts[1] == jobsDir || parts[2] == snapshotsDir || parts[2] == changelog.Dir)
-}
-
-// entries lists the objects whose keys begin with prefix, grouped by id, in the order
-// of the keys.
-func (c *Catalog) entries(ctx context.Context, prefix string) ([]*entry, error) {
-	var all []*entry
-	for object, err := range c.listBackups(ctx, prefix) {
-		if err != nil {
-			return nil, fmt.Errorf("list %s: %w", c.Store, err)
-		}
-
-		parts := strings.Split(object.Key, "/")
-		if len(parts) < 5 || parts[2] != snapshotsDir {
-			continue // not part of a backup
-		}
-
-		dir := path.Join(parts[:4]...)
-		if len(all) == 0 || all[len(all)-1].prefix != dir {
-			all = append(all, &entry{prefix: dir})
-		}
-		last := all[len(all)-1]
-		last.objects = append(last.objects, object)
-	}
-
-	return all, nil
-}
-
 // prefix returns the key prefix of the catalog's backups.
 func (c *Catalog) prefix() string { return path.Join(c.Cluster, c.Lineage) + "/" }
 
-// List returns the readable backups, oldest first, and a Problem for each unreadable backup.
-func (c *Catalog) List(ctx context.Context) ([]*Backup, []Problem, error) {
-	listed, err := c.Index(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	return c.readAll(ctx, listed)
-}
-
-// readAll reads the manifests of a whole listing.
-func (c *Catalog) readAll(ctx context.Context, listed []Listing) ([]*Backup, []Problem, error) {
-	backups, problems, err := c.readManifests(ctx, listed)
-	if err == nil && len(backups) == 0 {
-		err = unavailableError(problems)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	return backups, problems, nil
-}
-
 func byStart(a, b *Backup) int {
 	return cmp.Or(a.Started.Compare(b.Started), strings.Compare(a.prefix, b.prefix))
-}
-
-// Clusters returns the names of the clusters that have backups in the store. If it meets more than [maxForeign]
-// unrelated objects in a row, it returns the names found so far along with [ErrForeign].
-func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
-	var names []string
-	foreign := 0
-	for object, err := range c.listBackups(ctx, "") {
-		if err != nil {
-			return names, fmt.Errorf("list %s: %w", c.Store, err)
-		}
-
-		parts := strings.Split(object.Key, "/")
-		switch {
-		case !isEtcdhaKey(parts):
-			foreign++
-			if foreign > maxForeign {
-				return names, fmt.Errorf("list %s: %w", c.Store, ErrForeign)
-			}
-			continue
-		case len(parts) == 5 && parts[4] == manifestName && !slices.Contains(names, parts[0]):
-			names = append(names, parts[0])
-		}
-		foreign = 0
-	}
-
-	return names, nil
-}
-
-// readManifests reads the listed backups. It returns the readable backups, oldest first, and a Problem for each of the rest.
-func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backup, []Problem, error) {
-	backups := make([]*Backup, len(listed))
-	problems := make([]Problem, len(listed))
-
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReads)
-	for i, l := range listed {
-		group.Go(func() (err error) {
-			defer fail.Catch(&err)
-
-			b, err := c.Read(ctx, l)
-			switch {
-			case err == nil:
-				backups[i] = b
-			case ctx.Err() != nil:
-				return err
-			default:
-				problems[i] = Problem{ID: l.ID, Lineage: l.Lineage, Err: err}
-			}
-			return nil
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, nil, err
-	}
-
-	backups = slices.DeleteFunc(backups, func(b *Backup) bool { return b == nil })
-	slices.SortFunc(backups, byStart)
-	return backups, slices.DeleteFunc(problems, func(p Problem) bool { return p.Err == nil }), nil
-}
-
-// unavailableError returns the first error among problems that is [storage.ErrUnavailable], or nil. Such an error can mean that
-// the store lists its objects but cannot deliver their content.
-//
-// A caller that lists backups should return this error only if no backup was readable. A missing permission or a bad disk can
-// make a single object unreadable, and that must not hide the other backups.
-func unavailableError(problems []Problem) error {
-	for _, p := range problems {
-		if errors.Is(p.Err, storage.ErrUnavailable) {
-			return p.Err
-		}
-	}
-	return nil
-}
-
-// readManifest returns a manifest, and its bytes as they are stored.
-func (c *Catalog) readManifest(ctx context.Context, prefix string) (*Manifest, []byte, error) {
-	data, err := c.readSmall(ctx, path.Join(prefix, manifestName))
-	if err != nil {
-		return nil, nil, err
-	}
-
-	m, err := parseManifest(data, path.Base(prefix))
-	if err != nil {
-		return nil, nil, err
-	}
-	if backupPrefix(m.Cluster.Name, m.Cluster.Lineage, m.ID) != prefix {
-		return nil, nil, fail.Verificationf("the manifest belongs to %s/%s, but is stored under %s",
-			m.Cluster.Name, m.Cluster.Lineage, prefix)
-	}
-
-	if len(c.VerifyKeys) == 0 {
-		return m, data, nil
-	}
-
-	signature, err := c.readSmall(ctx, path.Join(prefix, signatureName))
-	if errors.Is(err, storage.ErrNotExist) {
-		return nil, nil, fail.As(fail.ErrVerification, errUnsigned)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	return m, data, checkSignature(c.VerifyKeys, data, signature)
 }
 
 // readSmall reads an object of at most maxSmallObject bytes into memory.
@@ -323,6 +134,7 @@ func (c *Catalog) putRecord(ctx context.Context, key string, v any) error {
 		return err
 	}
 
+	defer c.remembered.forget()
 	if err := c.Store.Put(ctx, key, newRecordReader(data)); err != nil {
 		return err
 	}

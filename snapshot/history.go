@@ -69,7 +69,11 @@ func Periods(all []Period) []Period {
 func (c *Catalog) ResolveRevision(ctx context.Context, revision int64,
 	getLiveStatus func(context.Context) *pb.StatusResponse,
 ) (*Backup, error) {
-	backups, _, err := c.Line(ctx, getLiveStatus)
+	listed, err := c.listLine(ctx, getLiveStatus)
+	if err != nil {
+		return nil, err
+	}
+	backups, err := c.readAround(ctx, listed, revision)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +111,31 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64,
 	return nil, fail.WithHint(err, "%s", hint)
 }
 
+// neighbors is how many backups on either side of a revision readAround reads first. A snapshot can be later than the revision in
+// its id, so the ids show only roughly where the revision is.
+const neighbors = 4
+
+// readAround returns ordinary backups, oldest first, that include the oldest one whose history contains the revision. If there is
+// no such backup near the revision, it returns all.
+func (c *Catalog) readAround(ctx context.Context, listed []Listing, revision int64) ([]*Backup, error) {
+	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b Listing) int { return cmp.Compare(a.revision(), b.revision()) })
+	at, _ := slices.BinarySearchFunc(listed, revision, func(l Listing, revision int64) int { return cmp.Compare(l.revision(), revision) })
+
+	near, _, err := c.readManifests(ctx, listed[max(0, at-neighbors):min(at+neighbors, len(listed))])
+	if err != nil {
+		return nil, err
+	}
+	near = onlyOrdinary(near)
+
+	contains := func(b *Backup) bool { return b.Period().First <= revision && revision <= b.Period().Last }
+	if slices.ContainsFunc(near, contains) && (at <= neighbors || near[0].Period().Last < revision) {
+		return near, nil
+	}
+
+	all, _, err := c.readAll(ctx, listed)
+	return onlyOrdinary(all), err
+}
+
 // liveHistoryHint is the hint for a requested time or revision that is later than the newest backup.
 const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. " +
 	"Leave the cluster running. Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
@@ -115,17 +144,28 @@ const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history
 // time, no other backup's history does: earlier backups end too early, and later backups reach no further into the past. See
 // [Catalog.Resolve] for getLiveStatus.
 func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, getLiveStatus func(context.Context) *pb.StatusResponse) (*Backup, error) {
-	backups, _, err := c.Line(ctx, getLiveStatus)
+	listed, err := c.listLine(ctx, getLiveStatus)
 	if err != nil {
 		return nil, err
 	}
+	listed = slices.DeleteFunc(listed, c.overtaken(listed))
 
-	backups = c.withoutOvertaken(backups)
-	for _, b := range backups {
-		if !b.Started.Before(at) {
-			return b, nil
+	var first *Backup
+	_, err = c.readInGroups(ctx, listedSince(listed, at), func(group []*Backup) (bool, error) {
+		if later := startedSince(onlyOrdinary(group), at); len(later) > 0 {
+			first = later[0]
 		}
+		return first != nil, nil
+	})
+	if first != nil || err != nil {
+		return first, err
 	}
+
+	backups, _, err := c.readAll(ctx, listed)
+	if err != nil {
+		return nil, err
+	}
+	backups = onlyOrdinary(backups)
 
 	err = fail.Usagef("no backup of cluster %s in %s was taken after %s", c.Cluster, c.Store, at.UTC().Format(time.RFC3339))
 	if len(backups) == 0 {
@@ -142,18 +182,32 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, getLiveStatus f
 func (c *Catalog) ResolveSince(ctx context.Context, since time.Time,
 	getLiveStatus func(context.Context) *pb.StatusResponse,
 ) ([]*Backup, []Problem, error) {
-	backups, problems, err := c.Line(ctx, getLiveStatus)
+	listed, err := c.listLine(ctx, getLiveStatus)
 	if err != nil {
 		return nil, nil, err
 	}
+	listed = slices.DeleteFunc(listed, c.overtaken(listed))
 
-	problems = slices.DeleteFunc(problems, func(p Problem) bool {
-		taken, ok := idTime(p.ID)
-		return ok && taken.Before(since.Truncate(time.Second))
+	backups, problems, err := c.readAll(ctx, listedSince(listed, since))
+	return minimalCover(startedSince(onlyOrdinary(backups), since)), problems, err
+}
+
+// listedSince returns the backups whose ids allow that they started at or after t, oldest first.
+func listedSince(listed []Listing, t time.Time) []Listing {
+	later := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool {
+		began, ok := l.Began()
+		return ok && began.Before(t.Truncate(time.Second))
 	})
+	slices.SortStableFunc(later, func(a, b Listing) int { return a.began().Compare(b.began()) })
+	return later
+}
 
-	backups = c.withoutOvertaken(backups)
-	return minimalCover(slices.DeleteFunc(backups, func(b *Backup) bool { return b.Started.Before(since) })), problems, nil
+func startedSince(backups []*Backup, t time.Time) []*Backup {
+	return slices.DeleteFunc(backups, func(b *Backup) bool { return b.Started.Before(t) })
+}
+
+func onlyOrdinary(backups []*Backup) []*Backup {
+	return slices.DeleteFunc(backups, func(b *Backup) bool { return b.Kind != KindOrdinary })
 }
 
 // minimalCover returns the fewest backups that together contain all the changes in the given backups. The input must be
@@ -175,19 +229,25 @@ func minimalCover(all []*Backup) (chosen []*Backup) {
 // Line returns the ordinary backups of one lineage, oldest first, and a Problem for each unreadable backup. It chooses
 // the lineage as [Catalog.Resolve] does.
 func (c *Catalog) Line(ctx context.Context, getLiveStatus func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
-	listed, err := c.Index(ctx)
+	listed, err := c.listLine(ctx, getLiveStatus)
 	if err != nil {
 		return nil, nil, err
-	}
-
-	lineage, err := c.chooseLineage(ctx, listed, getLiveStatus)
-	if err != nil {
-		return nil, nil, err
-	}
-	if lineage != "" {
-		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.Lineage != lineage })
 	}
 
 	backups, problems, err := c.readAll(ctx, listed)
-	return slices.DeleteFunc(backups, func(b *Backup) bool { return b.Kind != KindOrdinary }), problems, err
+	return onlyOrdinary(backups), problems, err
+}
+
+// listLine lists the backups of the lineage that [Catalog.Resolve] chooses.
+func (c *Catalog) listLine(ctx context.Context, getLiveStatus func(context.Context) *pb.StatusResponse) ([]Listing, error) {
+	listed, err := c.Index(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	lineage, err := c.chooseLineage(ctx, listed, getLiveStatus)
+	if lineage != "" {
+		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.Lineage != lineage })
+	}
+	return listed, err
 }

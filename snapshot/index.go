@@ -25,7 +25,7 @@ type Listing struct {
 // Index lists the committed backups in the order of their keys. It needs one listing
 // and reads no manifest.
 func (c *Catalog) Index(ctx context.Context) ([]Listing, error) {
-	all, err := c.entries(ctx, c.prefix())
+	all, err := c.allEntries(ctx)
 	return listingsOf(all), err
 }
 
@@ -37,8 +37,8 @@ func listingsOf(all []*entry) []Listing {
 			continue
 		}
 
-		l := Listing{ID: e.id(), Lineage: e.lineage(), backup: Backup{prefix: e.prefix, reports: e.keysIn(reportsDir), holds: e.keysIn(holdsDir)}}
-		l.objects = e.objects
+		l := Listing{ID: e.id(), Lineage: e.lineage(), objects: e.objects}
+		l.backup = Backup{prefix: e.prefix, reports: e.keysIn(reportsDir), holds: e.keysIn(holdsDir), entry: e}
 		l.Signed = slices.ContainsFunc(e.objects, func(o storage.Object) bool { return path.Base(o.Key) == signatureName })
 		l.Records = len(l.backup.reports) + len(l.backup.holds)
 		for _, key := range slices.Concat(l.backup.reports, l.backup.holds) {
@@ -48,51 +48,6 @@ func listingsOf(all []*entry) []Listing {
 	}
 
 	return listed
-}
-
-// readNewest reads manifests from newest to oldest, and passes the backups to the callback in groups until it returns true.
-// Within a group, the backups are sorted oldest first. Backups that started in the same second are always in the same group,
-// because their ids do not show their order.
-//
-// The first group has one backup, which is usually sufficient. The group size then doubles each time, so that a long search
-// takes few round trips.
-func (c *Catalog) readNewest(ctx context.Context, listed []Listing, enough func([]*Backup) (bool, error)) ([]Problem, error) {
-	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b Listing) int { return b.began().Compare(a.began()) })
-
-	var problems []Problem
-	for size := 1; len(listed) > 0; size *= 2 {
-		n := min(size, len(listed))
-		for n < len(listed) && listed[n].began().Equal(listed[n-1].began()) {
-			n++
-		}
-
-		backups, unreadable, err := c.readManifests(ctx, listed[:n])
-		if err != nil {
-			return nil, err
-		}
-		problems = append(problems, unreadable...)
-
-		if len(backups) > 0 {
-			if done, err := enough(backups); done || err != nil {
-				return problems, err
-			}
-		}
-		listed = listed[n:]
-	}
-
-	return problems, nil
-}
-
-// Read reads the manifest of a backup that [Catalog.Index] has listed.
-func (c *Catalog) Read(ctx context.Context, l Listing) (*Backup, error) {
-	b := l.backup
-	if b.Manifest != nil { // cached by [Catalog.summarizeLineages]
-		return &b, nil
-	}
-
-	var err error
-	b.Manifest, _, err = c.readManifest(ctx, b.prefix)
-	return &b, err
 }
 
 // Gone reports whether a backup has been removed since it was listed.

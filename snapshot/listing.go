@@ -1,9 +1,7 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"path"
 	"regexp"
@@ -11,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/clutter"
+	"github.com/etcdha/etcdha/snapshot/relist"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -40,7 +39,7 @@ func (c *Catalog) listBackups(ctx context.Context, dir string) iter.Seq2[storage
 
 		var strays strayFilter
 		for _, prefix := range prefixes {
-			for o, err := range c.Store.List(ctx, prefix) {
+			for o, err := range relist.List(ctx, c.Store, prefix, c.Now) {
 				if err == nil && strays.isStray(o.Key) {
 					continue
 				}
@@ -128,59 +127,18 @@ func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []st
 }
 
 // listDir returns the entries of a directory. It stops when it has more than maxDirs.
-func (c *Catalog) listDir(ctx context.Context, dir string) (names []string, _ error) {
-	for name, err := range storage.ListDir(ctx, c.Store, dir) {
-		if err != nil {
-			return nil, err
-		}
+func (c *Catalog) listDir(ctx context.Context, dir string) ([]string, error) {
+	return remember(c.remembered, dir, func() (names []string, _ error) {
+		for name, err := range storage.ListDir(ctx, c.Store, dir) {
+			if err != nil {
+				return nil, err
+			}
 
-		names = append(names, name)
-		if len(names) > maxDirs {
-			break
-		}
-	}
-	return names, nil
-}
-
-// LineagesElsewhere finds the lineages that have the given cluster id, in hex, but are stored under another cluster name. The
-// result is keyed by cluster name. It does not list the backups in these lineages. If an error occurs, it returns the lineages
-// found so far along with the error.
-func (c *Catalog) LineagesElsewhere(ctx context.Context, clusterID string) (map[string][]string, error) {
-	names, first := c.possibleNames(ctx)
-	found := make(map[string][]string)
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == c.Cluster }) {
-		dirs, err := c.listDir(ctx, name+"/")
-		if errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
-			return found, err
-		}
-		first = cmp.Or(first, err) // keep searching, since an unrelated directory may deny access
-
-		for _, dir := range dirs {
-			if lineageDir.MatchString(dir) && strings.HasPrefix(dir, name+"/"+clusterID+"-") {
-				found[name] = append(found[name], path.Base(dir))
+			names = append(names, name)
+			if len(names) > maxDirs {
+				break
 			}
 		}
-	}
-
-	return found, first
-}
-
-// possibleNames returns the top-level directories of the store, which may be cluster names. If there are too many
-// directories to search, it falls back to [Catalog.Clusters].
-func (c *Catalog) possibleNames(ctx context.Context) (names []string, _ error) {
-	if _, ok := c.Store.(storage.DirLister); !ok {
-		return c.Clusters(ctx)
-	}
-
-	entries, err := c.listDir(ctx, "")
-	if len(entries) > maxDirs {
-		return c.Clusters(ctx)
-	}
-
-	for _, entry := range entries {
-		if name, isDir := strings.CutSuffix(entry, "/"); isDir {
-			names = append(names, name)
-		}
-	}
-	return names, err
+		return names, nil
+	})
 }

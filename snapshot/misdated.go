@@ -76,18 +76,6 @@ func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdat
 	return dated, misdated
 }
 
-// withoutOvertaken filters the backups of one lineage. It drops each backup whose date is in the future and is known to be
-// wrong; see [Catalog.overtaken]. The remaining backups have the same order by date as by revision.
-func (c *Catalog) withoutOvertaken(backups []*Backup) []*Backup {
-	var listed []Listing
-	for _, b := range backups {
-		listed = append(listed, Listing{ID: b.ID})
-	}
-
-	isOvertaken := c.overtaken(listed)
-	return slices.DeleteFunc(backups, func(b *Backup) bool { return isOvertaken(Listing{ID: b.ID}) })
-}
-
 // warnOfClock logs a warning if a stored backup is dated later than the new backup. It is unknown which clock is wrong.
 func (s *save) warnOfClock(t *target) {
 	if t.Err != nil || len(t.search.listed) == 0 {

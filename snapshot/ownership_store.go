@@ -26,8 +26,6 @@ type lineageSummary struct {
 // summarizeLineages returns a summary of each lineage that has a readable ordinary (non-emergency) backup. The summaries are
 // sorted by the date of each lineage's newest such backup. Other lineages get no summary, and their unreadable backups are
 // returned as the second result.
-//
-// As a side effect, each manifest that is read is cached in its element of the listed slice.
 func (c *Catalog) summarizeLineages(ctx context.Context, listed []Listing) (all []*lineageSummary, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
@@ -42,8 +40,6 @@ func (c *Catalog) summarizeLineages(ctx context.Context, listed []Listing) (all 
 
 		problems, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
 			for _, b := range slices.Backward(group) {
-				i := slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })
-				listed[i].backup.Manifest = b.Manifest
 				l.add(b)
 			}
 			return l.trusted != nil, nil

@@ -96,11 +96,11 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	everything := *c
 	everything.Lineage = ""
-	all, err := everything.entries(ctx, everything.prefix())
+	all, err := everything.allEntries(ctx)
 	if err != nil {
 		return nil, err
 	}
-	backups, problems, err := everything.readAll(ctx, listingsOf(all))
+	backups, problems, err := everything.ReadOriginals(ctx, listingsOf(all))
 	if err != nil {
 		return nil, err
 	}

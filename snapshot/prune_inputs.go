@@ -5,35 +5,32 @@ import (
 	"errors"
 	"path"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 )
 
-// retentionInputs calls retentionInput for each backup. If the records of backups[i] are unreadable, problems[i] says why.
+// retentionInputs calls retentionInput for each backup, and adds its lock. If the records of backups[i] are unreadable,
+// problems[i] says why.
 func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (inputs []retention.Backup, problems []error, _ error) {
 	inputs = make([]retention.Backup, len(backups))
 	problems = make([]error, len(backups))
 
-	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReads)
-	for i, b := range backups {
-		group.Go(func() (err error) {
-			defer fail.Catch(&err)
+	mayLock := storage.MayLock(ctx, c.Store)
+	err := ReadEach(ctx, backups, func(ctx context.Context, i int, b *Backup) error {
+		in, err := c.retentionInput(ctx, b)
+		if err == nil && mayLock {
+			in.Locked, err = c.Locked(ctx, b)
+		}
+		inputs[i] = in
 
-			in, err := c.retentionInput(groupCtx, b)
-			if errors.Is(err, fail.ErrVerification) || errors.Is(err, ErrNewerFormat) {
-				problems[i] = err
-				err = nil
-			}
-			inputs[i] = in
-			return err
-		})
-	}
-
-	return inputs, problems, group.Wait()
+		if errors.Is(err, fail.ErrVerification) || errors.Is(err, ErrNewerFormat) {
+			problems[i] = err
+			return nil
+		}
+		return err
+	})
+	return inputs, problems, err
 }
 
 // retentionInput collects the facts about b that the retention policy needs. It assigns suspicious backups to a separate
@@ -56,10 +53,6 @@ func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Back
 		return in, err
 	}
 	in.Rehearsed, err = c.proof(ctx, b, ReportRehearsal)
-	if err != nil {
-		return in, err
-	}
-	in.Locked, err = c.Locked(ctx, b)
 	return in, err
 }
 

@@ -126,6 +126,11 @@ func (r *Report) label() string {
 	return r.Kind
 }
 
+// HasFullReport reports whether the names of the backup's reports allow that one of them has checked more than the stored bytes.
+func (b *Backup) HasFullReport() bool {
+	return slices.ContainsFunc(b.reports, func(key string) bool { return !strings.Contains(path.Base(key), storedOnly) })
+}
+
 func isOfKind(key string, kinds []string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool { return strings.HasSuffix(key, "-"+kind+".json") })
 }
@@ -178,6 +183,10 @@ func (c *Catalog) LatestReport(ctx context.Context, b *Backup, kinds ...string) 
 }
 
 func (c *Catalog) readReport(ctx context.Context, b *Backup, key string) (*Report, error) {
+	if r := b.cachedReport(key); r != nil {
+		return r, nil
+	}
+
 	data, err := c.readSmall(ctx, key)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ var ErrUnsignedRunbook = errors.New("the newest runbook in the store is not sign
 // are wrongly dated in the future. It also skips backups that seem to have lost data, because following their guides would
 // restore a cluster without its data.
 func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
-	all, err := c.entries(ctx, c.prefix())
+	all, err := c.allEntries(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (c *Catalog) readAncestry(ctx context.Context, m *Member, s *pb.StatusRespo
 	problems := p.search.problems
 	// If no recent backup was readable, try to read all backups. This shows whether the whole store is failing.
 	if err == nil && len(recent) == 0 && len(problems) > 0 {
-		_, _, err = everything.readAll(ctx, listed)
+		_, _, err = everything.readOrFail(ctx, listed)
 	}
 	if err != nil {
 		return p, err

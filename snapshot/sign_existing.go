@@ -56,7 +56,7 @@ func (c *Catalog) eachManifest(ctx context.Context, listed []Listing, signed boo
 	unchecked.VerifyKeys = nil
 
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReads)
+	group.SetLimit(8)
 	for _, l := range listed {
 		if l.Signed != signed {
 			continue

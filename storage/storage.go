@@ -48,6 +48,10 @@ type Store interface {
 	fmt.Stringer
 }
 
+// ParallelReads is how many small objects a caller reads from a store at the same time, to hide the round trips. A bucket keeps as many
+// connections open. s5cmd has the same default.
+const ParallelReads = 256
+
 // Object describes an object in a listing.
 type Object struct {
 	Key      string

@@ -63,3 +63,17 @@ type Expirer interface {
 	// Expires returns when the credentials expire, or zero if unknown.
 	Expires() time.Time
 }
+
+// MayLock reports whether objects in any store might be locked. It returns false only if the store has a method like
+// [Versioner.MayLock] that rules locks out. One call can so replace a request for each object.
+func MayLock(ctx context.Context, s Store) bool {
+	asked, ok := s.(interface {
+		MayLock(context.Context) (bool, error)
+	})
+	if !ok {
+		return true
+	}
+
+	may, err := asked.MayLock(ctx)
+	return may || err != nil
+}

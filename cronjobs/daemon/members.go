@@ -33,6 +33,7 @@ func (s *Service) fallbackFinder(c config.Cluster) *endpoints.Finder {
 // membersInBackup implements [endpoints.FromBackup].
 func (s *Service) membersInBackup(ctx context.Context, c config.Cluster) (clusterID string, urls []string, _ error) {
 	latest := func(ctx context.Context, _ string, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
+		catalog.ListsRecent = true
 		found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.Latest})
 		if errors.Is(err, fail.ErrUsage) { // the store has no backups, or has backups of two clusters
 			return nil, nil

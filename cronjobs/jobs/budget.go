@@ -32,8 +32,15 @@ func (e *examination) chooseWithinBudget(ctx context.Context, all []*snapshot.Ba
 	slices.SortStableFunc(waiting, func(a, b *snapshot.Backup) int { return e.lastRead(a).Compare(e.lastRead(b)) })
 	kept, expired := e.splitByKeep(all, waiting)
 
-	for i, b := range slices.Concat(read, kept, expired) {
-		if i < e.cluster.Budget.Verify || e.isDoubtful(ctx, b) {
+	inTurn := slices.Concat(read, kept, expired)
+	isChosen := make([]bool, len(inTurn))
+	_ = snapshot.ReadEach(ctx, inTurn, func(ctx context.Context, i int, b *snapshot.Backup) error {
+		isChosen[i] = i < e.cluster.Budget.Verify || e.isDoubtful(ctx, b)
+		return nil // an unreadable report makes a backup doubtful
+	})
+
+	for i, b := range inTurn {
+		if isChosen[i] {
 			chosen = append(chosen, b)
 		}
 	}

@@ -3,48 +3,13 @@ package jobs
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/internal/bundle"
-	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
 
-// alwaysRead is the number of newest backups whose metadata is always read from the original files, never from the bundle (the
-// metadata cache). It is 2 because a restore uses the newest backup, and falls back to the second newest.
-const alwaysRead = 2
-
 // bundleWait limits the time to write a bundle. The first bundle of a store needs one request per metadata file.
 const bundleWait = 5 * time.Minute
-
-// useBundle makes the store serve metadata files from a bundle (one object that caches all of them) where possible. Call it
-// before listing the backups.
-func (v *openedStore) useBundle() *bundle.Store {
-	b := bundle.Wrap(v.Store, v.Cluster)
-	v.Store = b
-	return b
-}
-
-// loadBundle loads a store's bundle, except for the entries of the newest backups. A failure is only logged, because
-// the original files are read instead.
-func (w *Worker) loadBundle(ctx context.Context, b *bundle.Store, listed []snapshot.Listing) {
-	if err := b.Load(ctx); err != nil && ctx.Err() == nil {
-		w.Log.Info("cannot read the store's metadata cache; reading each metadata file separately", "store", b.String(), "error", err)
-	}
-
-	var ids []string
-	for _, l := range listed {
-		if began, ok := l.Began(); ok && !w.isFuture(began) {
-			ids = append(ids, l.ID)
-		}
-	}
-
-	slices.Sort(ids)
-	for _, id := range ids[max(0, len(ids)-alwaysRead):] {
-		b.Drop(id)
-	}
-}
 
 // renewBundles updates the bundle (the cache of backup metadata) in each store after a job has added or removed metadata files.
 // A failure is only logged.
@@ -70,33 +35,9 @@ func (w *Worker) renewBundle(ctx context.Context, s *configuredStore) error {
 		return err
 	}
 
-	b := v.useBundle()
-	listed, err := v.Index(ctx)
-	if len(listed) < bundle.Worthwhile {
-		return err
-	}
-
-	older, err := b.Bundles(ctx)
-	if err != nil {
-		return err
-	}
-	if !b.IsOutdated(older) {
-		w.removeBundles(ctx, b.Store, older[:max(0, len(older)-1)])
-		return nil
-	}
-
-	if _, err := w.readChanged(ctx, v, b, listed, nil); err != nil {
-		return err
-	}
-
-	err = b.Save(ctx, w.Now())
-	switch {
-	case err == nil:
-		w.removeBundles(ctx, b.Store, older)
-	case !errors.Is(err, storage.ErrExist): // ErrExist means that a concurrent job has saved the bundle
-		return err
-	}
-	return nil
+	obsolete, err := v.RenewBundle(ctx, w.Now())
+	w.removeBundles(ctx, v.Store, obsolete)
+	return err
 }
 
 // removeBundles deletes old bundles. If this job's credentials do not allow deletion, the prune job deletes them later.

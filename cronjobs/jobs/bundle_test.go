@@ -88,7 +88,8 @@ func TestABundleChangesOnlyTheRequests(t *testing.T) {
 	if got := s.Backups[0].Rung; got != status.Verified {
 		t.Fatalf("got the rung %v, want %v", got, status.Verified)
 	}
-	const ofNewest = 2 // its manifest, and the first byte of its data
+	const alwaysRead = 2 // the newest backups, whose records never come from the bundle
+	const ofNewest = 2   // its manifest, and the first byte of its data
 	if want := 3 + 2 + 2*alwaysRead + ofNewest; requests != want {
 		t.Fatalf("got %d requests, want %d", requests, want)
 	}

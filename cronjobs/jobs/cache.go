@@ -11,9 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/etcdha/etcdha/cronjobs/internal/bundle"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -82,10 +79,10 @@ func (v *cache) contents() (status.Store, []*cachedBackup) {
 // refresh updates the cache of a store, and returns at the latest when ctx ends. A refresh that hangs, for example on a dead
 // mount, keeps the cache locked. No further refresh can start then, so hung goroutines do not pile up.
 func (w *Worker) refresh(ctx context.Context, s *configuredStore) error {
-	return w.refreshIf(ctx, s, func() bool { return true })
+	return w.withCacheLocked(ctx, s, func() error { return w.readStore(ctx, s) })
 }
 
-func (w *Worker) refreshIf(ctx context.Context, s *configuredStore, isNeeded func() bool) error {
+func (w *Worker) withCacheLocked(ctx context.Context, s *configuredStore, update func() error) error {
 	select {
 	case <-ctx.Done():
 		return noResponseError(ctx)
@@ -94,10 +91,7 @@ func (w *Worker) refreshIf(ctx context.Context, s *configuredStore, isNeeded fun
 
 	_, err := callOrAbandon(ctx, w.Log, 0, func() (struct{}, error) {
 		defer func() { s.cache.token <- struct{}{} }()
-		if !isNeeded() {
-			return struct{}{}, nil
-		}
-		return struct{}{}, w.readStore(ctx, s)
+		return struct{}{}, update()
 	})
 	return err
 }
@@ -110,13 +104,12 @@ func (w *Worker) readStore(ctx context.Context, s *configuredStore) error {
 		return err
 	}
 
-	b := c.useBundle()
 	listed, err := w.listWithHidden(ctx, c)
 	if err != nil {
 		return err
 	}
 
-	found, err := w.readChanged(ctx, c, b, listed, s.cache.backups)
+	found, err := w.readChanged(ctx, c, listed, s.cache.backups)
 	if err == nil {
 		err = w.findOwner(ctx, c, found)
 	}
@@ -131,49 +124,32 @@ func (w *Worker) readStore(ctx context.Context, s *configuredStore) error {
 // readChanged returns a cache entry for each listed backup. It reuses the entries in before for unchanged backups, and
 // reads the rest. If ctx ends, new backups that were not read have nil entries.
 func (w *Worker) readChanged(
-	ctx context.Context, v *openedStore, b *bundle.Store, listed []snapshot.Listing, before map[string]*cachedBackup,
+	ctx context.Context, v *openedStore, listed []snapshot.Listing, before map[string]*cachedBackup,
 ) ([]*cachedBackup, error) {
 	found := make([]*cachedBackup, len(listed))
 	var changed []int
-	// unreadable counts the backups whose last read failed. Loading the metadata cache (the bundle) would not make reading
-	// these backups faster.
-	unreadable := 0
+	var mayBeBundled []snapshot.Listing // the bundle cannot help with a backup whose last read failed
 	for i, l := range listed {
 		found[i] = before[l.Lineage+"/"+l.ID]
-		if found[i].needsRead(l) {
-			changed = append(changed, i)
+		if !found[i].needsRead(l) {
+			continue
 		}
-		if found[i] != nil && found[i].err != nil {
-			unreadable++
+
+		changed = append(changed, i)
+		if found[i] == nil || found[i].err == nil {
+			mayBeBundled = append(mayBeBundled, l)
 		}
 	}
+	v.LoadBundle(ctx, mayBeBundled)
 
-	isBundled := len(changed)-unreadable >= bundle.Worthwhile
-	if isBundled {
-		w.loadBundle(ctx, b, listed)
-	}
-
-	var group errgroup.Group
-	group.SetLimit(smallReads)
-	for _, i := range changed {
-		l := listed[i]
+	return found, snapshot.ReadEach(ctx, changed, func(ctx context.Context, _, i int) error {
 		old := found[i]
-		group.Go(func() error {
-			read := func() *cachedBackup { return w.readBackup(ctx, v, l, old) }
-			k, err := readSmall(ctx, w, read)
-			// The damage may be only in the cached copy of the metadata, so read the original files again.
-			if isBundled && err == nil && k.err != nil {
-				b.Drop(l.ID)
-				k, err = readSmall(ctx, w, read)
-			}
-
-			if err == nil && (k.err == nil || ctx.Err() == nil) {
-				found[i] = k
-			}
-			return ctx.Err()
-		})
-	}
-	return found, group.Wait()
+		k, err := readSmall(ctx, w, func() *cachedBackup { return w.readBackup(ctx, v, listed[i], old) })
+		if err == nil && (k.err == nil || ctx.Err() == nil) {
+			found[i] = k
+		}
+		return ctx.Err()
+	})
 }
 
 // update replaces the cached backups with found. A non-nil interrupted is the error that ended the refresh early, and

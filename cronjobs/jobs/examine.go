@@ -179,7 +179,7 @@ func (w *Worker) newExamination(ctx context.Context, v *openedStore) (*examinati
 		return nil, nil, err
 	}
 
-	all, problems, err := v.List(ctx)
+	all, problems, err := v.ReadOriginals(ctx, listed)
 	if err == nil {
 		all, problems, err = w.withoutOthers(ctx, v, all, problems)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/internal/relist"
+	"github.com/etcdha/etcdha/snapshot/relist"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -47,12 +47,7 @@ type budgetedStore struct {
 
 // List implements [storage.Store].
 func (s budgetedStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-	list := s.watchedStore.List
-	// Only buckets implement Seeker. Split may call a bucket directly, because calls to a bucket need no check for hangs.
-	if seeker, ok := s.Store.(storage.Seeker); ok {
-		list = relist.Split(list, seeker, s.calls.now())
-	}
-	return s.listings.objects.List(ctx, prefix, list)
+	return s.listings.objects.List(ctx, prefix, s.watchedStore.List)
 }
 
 // budgetedVersions caches listings of object versions, as [budgetedStore] does for objects.

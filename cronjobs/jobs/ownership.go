@@ -160,16 +160,35 @@ func (v *openedStore) recordsOf(job jobname.Name) string {
 
 // ownRecords lists the records of a job, without the runs of other clusters.
 func (w *Worker) ownRecords(ctx context.Context, s *configuredStore, v *openedStore, job jobname.Name) ([]snapshot.JobRecord, error) {
-	if s.cache.owner.Load() == nil {
-		reading, cancel := context.WithTimeout(ctx, storeWait/2)
-		defer cancel()
-		w.readOnce(reading, s)
-	}
+	w.findFirstOwner(ctx, s)
 	return v.OwnJobRecords(ctx, s.cache.ownership(), string(job))
 }
 
-// readOnce fills a store's cache, unless another caller has already done so. Errors are ignored, because the regular
-// observation reports them.
-func (w *Worker) readOnce(ctx context.Context, s *configuredStore) {
-	_ = w.refreshIf(ctx, s, func() bool { return s.cache.owner.Load() == nil })
+// findFirstOwner decides which backups belong to this cluster, unless another caller has already done so. It reads only the newest
+// backups, because a single run needs no others. Errors are ignored, because the regular observation reports them.
+func (w *Worker) findFirstOwner(ctx context.Context, s *configuredStore) {
+	if s.cache.owner.Load() != nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, storeWait/2)
+	defer cancel()
+	_ = w.withCacheLocked(ctx, s, func() error {
+		if s.cache.owner.Load() != nil {
+			return nil
+		}
+
+		v, err := w.openStore(ctx, s)
+		if err != nil {
+			return err
+		}
+		v.ListsRecent = true
+		w.findHidden(ctx, v)
+
+		own, err := w.askOwner(ctx, v, nil)
+		if err == nil {
+			s.cache.owner.Store(&ownership{Ownership: *own})
+		}
+		return err
+	})
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -117,83 +116,6 @@ func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Nam
 	}
 	return &lastRecord{store: s, record: r}, err
 }
-
-// Unrecorded implements [cronjobs.Records]. It builds a job record for a backup that has none. This happens if the daemon
-// that took the backup was killed, or has not written the record yet. The built record has no instance name. The missed
-// runs that it counts are counted again in the record of the next run.
-//
-// Unrecorded returns nil if a readable store lacks the backup. The scheduled run is then repeated, which copies the
-// backup to that store.
-//
-// Unrecorded also returns nil if the backup started before the last recorded run ended. Such a backup belongs to that
-// run, even if the run lasted past the next scheduled time.
-func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error) {
-	var backup *cachedBackup
-	var backups []*cachedBackup // from all stores
-	complete := true
-	err := w.visitBackups(ctx, func(all []*cachedBackup) {
-		all = w.ordinary(all)
-		complete = complete && len(all) > 0
-		if complete && (backup == nil || all[len(all)-1].Started.Before(backup.Started)) {
-			backup = all[len(all)-1]
-		}
-		backups = append(backups, all...)
-	})
-	if err != nil || !complete || backup == nil {
-		return nil, err
-	}
-
-	slot := w.slotOf(backup.Started)
-	if slot.IsZero() || last != nil && (!slot.After(last.Slot) || !backup.Started.After(last.Finished)) {
-		return nil, nil
-	}
-
-	return &status.Record{
-		Format: snapshot.Format, Cluster: w.cluster.Name, Job: jobname.Snapshot, Slot: slot,
-		Started: backup.Started, Finished: backup.Finished, Attempts: 1, Missed: w.countMissed(last, slot, backups), Passed: true,
-		Summary: backup.ID + " was found in the store, but the job history has no entry for this run", Etcdha: w.Version,
-	}, nil
-}
-
-// ordinary returns the ordinary backups that match the configuration and are not dated in the future.
-func (w *Worker) ordinary(all []*cachedBackup) []*cachedBackup {
-	return slices.DeleteFunc(slices.Clone(all), func(k *cachedBackup) bool {
-		return k.Emergency || k.Mismatch != status.AsConfigured || w.isFuture(k.Started)
-	})
-}
-
-// countMissed counts the scheduled times between last.Slot and slot for which no backup was taken. It returns 0 if last
-// is nil.
-func (w *Worker) countMissed(last *status.Record, slot time.Time, backups []*cachedBackup) int {
-	if last == nil {
-		return 0
-	}
-
-	ran := make(map[time.Time]bool)
-	for _, k := range backups {
-		if !k.Started.After(last.Finished) { // the backup belongs to an already recorded run
-			continue
-		}
-		if of := w.slotOf(k.Started); of.After(last.Slot) && of.Before(slot) {
-			ran[of] = true
-		}
-	}
-
-	return max(0, w.slots().Between(last.Slot, slot, cronjobs.MaxMissed)-len(ran))
-}
-
-// slots returns the schedule of the snapshot job. Without that job, it returns the zero schedule, which never fires.
-func (w *Worker) slots() schedule.Schedule {
-	for _, j := range w.cluster.Jobs {
-		if j.Name == jobname.Snapshot {
-			return j.Schedule
-		}
-	}
-	return schedule.Schedule{}
-}
-
-// slotOf returns the snapshot job's last scheduled time at or before t. A backup that started at t belongs to that run.
-func (w *Worker) slotOf(t time.Time) time.Time { return w.slots().Latest(t) }
 
 // Add implements [cronjobs.Records]. It writes the record into all stores concurrently. It returns an error if no store
 // accepted it, or if a store has another record for the same scheduled time.

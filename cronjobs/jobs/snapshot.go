@@ -137,6 +137,7 @@ func (s *snapshotRun) scanStore(ctx context.Context, store *configuredStore) (*s
 		return nil, err
 	}
 	v.MayAct = s.run.MayAct
+	v.ListsRecent = true
 
 	s.findHidden(ctx, v)
 	b, err := s.find(ctx, v)

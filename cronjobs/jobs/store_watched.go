@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdha/etcdha/snapshot/relist"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -173,7 +174,9 @@ const listBatch = 100
 
 // List implements [storage.Store].
 func (w *watchedStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[storage.Object, error] { return w.Store.List(ctx, prefix) })
+	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[storage.Object, error] {
+		return relist.List(ctx, w.Store, prefix, w.calls.now)
+	})
 }
 
 // ListDir implements [storage.DirLister].
@@ -260,6 +263,11 @@ func (w *watchedStore) Lock(ctx context.Context, key string) (string, error) {
 		return "", nil
 	}
 	return callStore(ctx, w, func(ctx context.Context, _ *call) (string, error) { return locker.Lock(ctx, key) })
+}
+
+// MayLock forwards [storage.MayLock]. Only a bucket answers it, and a bucket has its own timeouts.
+func (w *watchedStore) MayLock(ctx context.Context) (bool, error) {
+	return storage.MayLock(ctx, w.Store), nil
 }
 
 // walkTimeoutFactor multiplies the idle timeout for operations that walk the whole store. Such operations report no

@@ -17,9 +17,9 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// smallReads limits how many small objects the workers of a daemon read concurrently. It is enough to hide the round
-// trips to a remote store, and protects the store when the daemon of a large fleet starts.
-const smallReads = 16
+// smallReads limits how many small objects all workers of a daemon read concurrently. It protects the store when the daemon of a large
+// fleet starts.
+const smallReads = storage.ParallelReads
 
 // Stores manages the open stores of all workers of a daemon. A bucket is opened once, and all clusters share its
 // connections, its session and its rate limit. A directory is opened for each use, because another file system may have

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/snapshot/relist"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -75,7 +76,7 @@ func (s *overlay) List(ctx context.Context, prefix string) iter.Seq2[storage.Obj
 	if err := s.view.findChanges(ctx, s.Store, prefix); err != nil {
 		return func(yield func(storage.Object, error) bool) { yield(storage.Object{}, err) }
 	}
-	return merge(s.Store.List(ctx, prefix), s.hiddenBelow(prefix), byKey)
+	return merge(relist.List(ctx, s.Store, prefix, s.view.Now), s.hiddenBelow(prefix), byKey)
 }
 
 func (s *overlay) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
@@ -159,6 +160,10 @@ func (s *overlay) Lock(ctx context.Context, key string) (string, error) {
 		return locker.Lock(ctx, key)
 	}
 	return "", nil
+}
+
+func (s *overlay) MayLock(ctx context.Context) (bool, error) {
+	return len(s.view.Backups()) > 0 || storage.MayLock(ctx, s.Store), nil
 }
 
 func (s *overlay) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {

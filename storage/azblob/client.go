@@ -28,9 +28,6 @@ const (
 	// firstWait is the delay before the first retry. It matches the SDK's default.
 	firstWait = 800 * time.Millisecond
 
-	// idleConnections is the number of connections kept open for reuse by multi-block uploads and by the daemon's small reads.
-	idleConnections = 16
-
 	protocol bucket.Protocol = "Azure Blob Storage"
 )
 
@@ -40,7 +37,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		return nil, fmt.Errorf("setting ca-file: %w", err)
 	}
 
-	transport := &http.Transport{MaxIdleConnsPerHost: idleConnections, ExpectContinueTimeout: time.Second}
+	transport := &http.Transport{ExpectContinueTimeout: time.Second}
 	bucket.Configure(transport, roots, s.proxy, s.timeout, s.rateLimit)
 
 	// Do not follow redirects. Another server would receive the objects and the credentials, and could pose as the store.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/storage"
 )
 
 // MaxRetryWait limits the wait between two attempts. The wait doubles each time.
@@ -27,6 +28,8 @@ const maxDial = 30 * time.Second
 // from the environment. perSecond limits the bytes sent per second across all connections; 0 means no limit.
 func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout time.Duration, perSecond int64) {
 	t.DialContext = impatient(watchedDialer(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond)))
+	t.MaxIdleConns = storage.ParallelReads
+	t.MaxIdleConnsPerHost = storage.ParallelReads
 	t.DisableCompression = true
 	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // guards against a server that sends headers forever
 

@@ -11,13 +11,16 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// FindBackups prepares a catalog for reading. If the store has only one cluster, FindBackups selects that cluster.
+// FindBackups prepares a catalog for reading. If the store has only one cluster, FindBackups selects that cluster. The catalog
+// then lists the store only once; see [snapshot.Catalog.ListOnce].
 //
 // In a versioned store, a backup whose objects were deleted or overwritten can remain as older object versions. FindBackups
 // makes such hidden backups visible to the catalog. If the store still seems empty after that, FindBackups makes every
 // deleted backup visible, as --deleted does. The reason is that pruning never removes the newest backup, so something else
 // must have emptied the store.
 func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
+	catalog.ListOnce()
+
 	store := catalog.Store
 	versions, ok := store.(storage.Versioner)
 	if !ok {
@@ -54,6 +57,9 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 	case view.IsNeeded():
 		catalog.Store = view.Show(store)
 		warnOfHidden(c, view, store)
+	}
+	if len(view.Backups()) > 0 {
+		catalog.ListOnce() // the first listing lacks these backups
 	}
 
 	if len(listed) > 0 {

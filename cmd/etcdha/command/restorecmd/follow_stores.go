@@ -41,6 +41,10 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 		}
 	}
 
+	for _, s := range f.stores.Open {
+		s.Catalog.ListOnce() // each call has to see the new backups
+	}
+
 	first := f.stores.Open[0].Catalog
 	choice, err := f.stores.Choose(ctx, source.Query{
 		Ref: source.Now, Unattended: true, Standby: f.lineage,

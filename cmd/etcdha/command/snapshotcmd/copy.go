@@ -3,7 +3,6 @@ package snapshotcmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
-	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -143,6 +141,7 @@ func (o *copyOptions) approvePlain(ctx context.Context, c *cmdline.Call, backups
 	}
 
 	target := &snapshot.Catalog{Store: to, Cluster: plain[0].Cluster.Name, Now: cmdline.Now}
+	target.ListOnce()
 	refusal := target.CheckPlain(ctx, seal.Options{})
 	if refusal == nil {
 		copying.AllowsPlain = true
@@ -243,41 +242,4 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 	}
 	first := problems[0]
 	return all, fmt.Errorf("%s could not be read or copied, including %s: %w", text.Count(len(problems), "backup"), first.ID, first.Err)
-}
-
-// copyTo copies one backup after the other. It continues after a damaged backup,
-// and stops if a store is unavailable.
-func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedBackup, to storage.Store, seal snapshot.CopyOptions) error {
-	w := c.Stdout
-	o.result.To = to.String()
-
-	var failed []error
-	for _, b := range all {
-		b.catalog.Progress = c.Progress("copy")
-		copied, err := b.catalog.CopyWith(ctx, b.Backup, to, seal)
-		o.result.add(c, b.ID, copied, err)
-		switch {
-		case err != nil && (errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil):
-			return errors.Join(append(failed, err)...)
-		case err != nil:
-			fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Red, "FAIL"), b.ID)
-			failed = append(failed, err)
-		case copied.Damaged != nil:
-			state := "already exists"
-			if copied.Data {
-				state = "copied"
-			}
-			fmt.Fprintf(w, "  %s  %s  %s, but damaged metadata was skipped (such as a report, or a hold that prevents pruning)\n",
-				console.Paint(w, console.Yellow, "part"), b.ID, state)
-			failed = append(failed, copied.Damaged)
-		case copied.Data:
-			fmt.Fprintf(w, "  %s  %s  %s copied and read back\n", console.Paint(w, console.Green, "ok  "), b.ID, console.Size(b.Stored.Size))
-		case copied.Added > 0:
-			fmt.Fprintf(w, "  %s  %s  already exists; copied only its missing metadata (reports or holds: %d)\n",
-				console.Paint(w, console.Green, "ok  "), b.ID, copied.Added)
-		default:
-			fmt.Fprintf(w, "  %s  %s  already exists\n", console.Paint(w, console.Faint, "same"), b.ID)
-		}
-	}
-	return errors.Join(failed...)
 }

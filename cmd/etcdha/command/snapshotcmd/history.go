@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -99,19 +97,13 @@ func isFarFuture(b *snapshot.Backup) bool {
 }
 
 func withoutDamaged(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) ([]*snapshot.Backup, error) {
-	var reading errgroup.Group
-	reading.SetLimit(parallelReports)
-	for i, b := range backups {
-		reading.Go(func() error {
-			damaged, err := catalog.FoundDamaged(ctx, b)
-			if damaged {
-				backups[i] = nil
-			}
-			return err
-		})
-	}
-
-	err := reading.Wait()
+	err := snapshot.ReadEach(ctx, backups, func(ctx context.Context, i int, b *snapshot.Backup) error {
+		damaged, err := catalog.FoundDamaged(ctx, b)
+		if damaged {
+			backups[i] = nil
+		}
+		return err
+	})
 	return slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b == nil }), err
 }
 

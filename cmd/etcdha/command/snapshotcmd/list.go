@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
@@ -92,9 +91,6 @@ type unreadable struct {
 	Error   string `json:"unreadable"`
 }
 
-// parallelReports is the number of backups whose reports are read concurrently.
-const parallelReports = 8
-
 func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 	stores, err := o.store.OpenAll(ctx, c, 0)
 	if err != nil {
@@ -143,23 +139,17 @@ func logOtherClusters(ctx context.Context, log *slog.Logger, catalog *snapshot.C
 // withReports reads the latest reports of each backup.
 func withReports(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, backups []*snapshot.Backup) ([]listed, error) {
 	rows := make([]listed, len(backups))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReports)
-
-	for i, b := range backups {
-		group.Go(func() (err error) {
-			rows[i].Manifest = b.Manifest
-			rows[i].Held = b.Held()
-			rows[i].Trusted = b.Trusted()
-			rows[i].Hidden = hidden.Lookup(catalog.Store, b.ID)
-			rows[i].Verification, err = report(ctx, log, catalog, b, snapshot.ReportVerification)
-			if err == nil {
-				rows[i].Rehearsal, err = report(ctx, log, catalog, b, snapshot.ReportRehearsal)
-			}
-			return err
-		})
-	}
-	return rows, group.Wait()
+	return rows, snapshot.ReadEach(ctx, backups, func(ctx context.Context, i int, b *snapshot.Backup) (err error) {
+		rows[i].Manifest = b.Manifest
+		rows[i].Held = b.Held()
+		rows[i].Trusted = b.Trusted()
+		rows[i].Hidden = hidden.Lookup(catalog.Store, b.ID)
+		rows[i].Verification, err = report(ctx, log, catalog, b, snapshot.ReportVerification)
+		if err == nil {
+			rows[i].Rehearsal, err = report(ctx, log, catalog, b, snapshot.ReportRehearsal)
+		}
+		return err
+	})
 }
 
 // listOutput returns the list for JSON and YAML. It includes unreadable backups, so that scripts count correctly.

@@ -154,6 +154,7 @@ func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snaps
 		return plan(configured)
 	}
 
+	catalog.ListOnce()
 	listed, err := catalog.Index(ctx)
 	if err != nil {
 		return nil, err

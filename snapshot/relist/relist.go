@@ -4,7 +4,9 @@
 // day and the day of the newest backup. It takes all other days from the last full listing. The full listing is
 // repeated as often as a budget allows, and immediately if a recent object has changed or disappeared.
 //
-// [Split] speeds up a full listing.
+// [List] speeds up a full listing.
+//
+// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package relist
 
 import (

@@ -15,6 +15,7 @@ import (
 )
 
 type seeker struct {
+	storage.Store
 	*store
 	ranges atomic.Int32
 }
@@ -33,6 +34,10 @@ func (s *seeker) ListAfter(_ context.Context, _, after string) iter.Seq2[storage
 	}
 }
 
+func (s *seeker) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
+	return s.ListAfter(ctx, prefix, "")
+}
+
 func TestASplitListingIsTheSame(t *testing.T) {
 	for _, c := range []struct {
 		backups int
@@ -42,10 +47,7 @@ func TestASplitListingIsTheSame(t *testing.T) {
 		s := &seeker{store: newStore(c.backups)}
 		s.add(1000 * time.Hour)
 		s.keys, s.err = append(s.keys, prefix+"notes"), c.err
-		whole := func(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-			return s.ListAfter(ctx, prefix, "")
-		}
-		got, err := collect(Split(whole, s, s.now)(t.Context(), prefix))
+		got, err := collect(List(t.Context(), s, prefix, func() time.Time { return s.now }))
 		name := fmt.Sprintf("%+v", c)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
