@@ -12,7 +12,7 @@ const quietTime = 100 * time.Millisecond
 // lockstep counts the round trips that a client waits for, one after the other.
 //
 // It holds all requests until the client has its earlier responses and sends nothing more. It then lets them pass together,
-// which is one round trip. Unlike a fixed delay, this gives the same count on a slow machine as on a fast one.
+// which is one round trip. Unlike with a fixed delay, a slow client raises the count only if it pauses for the quiet time.
 type lockstep struct {
 	quiet time.Duration
 
