@@ -10,9 +10,12 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// briefWitnessWait replaces [witnessWait] for a command that a person waits for. It ends before the wait for a silent member.
-// A cluster that captures its changes writes several times in that period.
-const briefWitnessWait = 4 * time.Second
+// briefWitnessWait replaces [witnessWait] for a command that a person waits for. It ends before the wait for a silent member, unless
+// the cluster writes its changes less often than that. A shorter look would take a host that is cut off for a cluster without quorum.
+func briefWitnessWait(captureInterval time.Duration) time.Duration {
+	const shortest, upload = 4 * time.Second, 2 * time.Second
+	return min(max(shortest, captureInterval+upload), witnessWait)
+}
 
 // A witnessCall looks for signs that a cluster still serves elsewhere, while a command waits for the silent members. It does
 // nothing in the daemon, which keeps one watch for a whole outage.
@@ -33,7 +36,7 @@ func (w *Worker) newWitnessCall(ctx context.Context) *witnessCall {
 	}
 
 	c.ask = func(clusterID uint64) (recovery.Witnesses, error) {
-		watch := w.newWatch(clusterID, briefWitnessWait)
+		watch := w.newWatch(clusterID, briefWitnessWait(w.cluster.CaptureInterval))
 		watch.Begin(ctx)
 		return watch.Ask(ctx), nil
 	}
