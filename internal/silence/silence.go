@@ -1,7 +1,7 @@
 // Package silence remembers how long a command has waited for hosts that accept no connection. All steps of the command then
 // share one timeout for each such host, instead of waiting for it one after another.
 //
-// Only the wait for a connection is shared. A server that has accepted the connection gets the full timeout for each request.
+// Only the wait for a connection is shared. A server that has completed the handshakes gets the full timeout for each request.
 package silence
 
 import (
@@ -15,6 +15,9 @@ import (
 type Policy struct {
 	Members *Memory // of etcd endpoints; may be nil
 	Buckets *Memory // of the servers of stores; may be nil
+
+	// KeepsTrying makes a command announce the wait for a bucket, but use all its attempts.
+	KeepsTrying bool
 
 	// Log receives the notices about long waits. It is required if Buckets is set.
 	Log *slog.Logger

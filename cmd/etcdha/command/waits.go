@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/silence"
 )
 
@@ -17,7 +18,7 @@ var services = []string{"daemon", "snapshot capture", "restore follow", "apiserv
 // startersOfMembers lists the commands and groups that start etcd or an apiserver. Silence is normal while they wait for that.
 var startersOfMembers = []string{
 	"demo", "init", "recover", "host", "restore rehearse",
-	"member add", "member apply", "member guard", "member join", "member restart", "member step",
+	"member add", "member apply", "member guard", "member join", "member replace", "member restart", "member step",
 	"apiserver rewire", "apiserver rollback",
 }
 
@@ -33,7 +34,7 @@ const (
 // limitWaits gives a command its [silence.Policy].
 func limitWaits(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		policy := policyOf(strings.TrimPrefix(c.Command.HelpName, "etcdha "))
+		policy := policyOf(strings.TrimPrefix(c.Command.HelpName, "etcdha "), console.CanAsk())
 		policy.Log = cmdline.NewLog(c)
 		c.Context = silence.With(c.Context, policy)
 		return action(c)
@@ -41,11 +42,12 @@ func limitWaits(action cli.ActionFunc) cli.ActionFunc {
 }
 
 // policyOf returns how a command, such as "member list", waits for silent hosts.
-func policyOf(command string) (p silence.Policy) {
+func policyOf(command string, hasTerminal bool) (p silence.Policy) {
 	if slices.Contains(services, command) {
 		return p
 	}
 	p.Buckets = silence.NewMemory(cmdline.Now, bucketMemory)
+	p.KeepsTrying = command == "snapshot save" && !hasTerminal // a passing trouble must not cost a crontab its backup
 
 	group, _, _ := strings.Cut(command, " ")
 	if !slices.Contains(startersOfMembers, command) && !slices.Contains(startersOfMembers, group) {

@@ -25,11 +25,17 @@ func TestPatientCommandsExist(t *testing.T) {
 func TestPolicyOf(t *testing.T) {
 	for command, want := range map[string][2]bool{
 		"member list": {true, true}, "daemon check": {true, true},
-		"recover": {false, true}, "recover look": {false, true},
+		"recover": {false, true}, "member replace": {false, true}, "recover look": {false, true},
 		"daemon": {false, false}, "restore follow": {false, false},
 	} {
-		p := policyOf(command)
+		p := policyOf(command, true)
 		expect.Equal(t, command+" remembers silent members", p.Members != nil, want[0])
 		expect.Equal(t, command+" gives up on a silent bucket", p.Buckets != nil, want[1])
 	}
+}
+
+func TestOnlyAnUnattendedSaveKeepsTrying(t *testing.T) {
+	expect.Equal(t, "a save from cron", policyOf("snapshot save", false).KeepsTrying, true)
+	expect.Equal(t, "a save by hand", policyOf("snapshot save", true).KeepsTrying, false)
+	expect.Equal(t, "a restore over ssh", policyOf("restore", false).KeepsTrying, false)
 }

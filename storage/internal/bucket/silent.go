@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"time"
 
@@ -34,18 +35,23 @@ func impatient(dial dialFunc) dialFunc {
 			return dial(ctx, network, address)
 		}
 
+		limit := giveUpAfter
+		if policy.KeepsTrying {
+			limit = math.MaxInt64
+		}
+
 		notice := time.AfterFunc(max(noticeAfter-policy.Buckets.Waited(address), 0), func() {
 			if policy.Buckets.Announce(address) {
-				policy.Log.Warn("waiting for a connection to the server of a store", "server", address, "limit", giveUpAfter.String())
+				policy.Log.Warn("waiting for a connection to the server of a store", "server", address)
 			}
 		})
 		defer notice.Stop()
 
-		err := policy.Buckets.Await(ctx, address, giveUpAfter, func(ctx context.Context) (err error) {
+		err := policy.Buckets.Await(ctx, address, limit, func(ctx context.Context) (err error) {
 			conn, err = dial(ctx, network, address)
 			return err
 		})
-		if err != nil && policy.Buckets.Waited(address) >= giveUpAfter {
+		if err != nil && policy.Buckets.Waited(address) >= limit {
 			return nil, fmt.Errorf("%s: %w", address, ErrGaveUp)
 		}
 		return conn, err

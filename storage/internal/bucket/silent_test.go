@@ -66,3 +66,15 @@ func TestDaemonKeepsTrying(t *testing.T) {
 		expect.Equal(t, "attempts", n, 10)
 	})
 }
+
+func TestUnattendedSaveAnnouncesItsWaitAndKeepsTrying(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := make(lines, 10)
+		policy := silence.Of(ofCommand(t, log))
+		policy.KeepsTrying = true
+
+		n, _ := attempts(silence.With(t.Context(), policy), "s3.example:443")
+		expect.Equal(t, "attempts", n, 10)
+		expect.Equal(t, "notices", len(log), 1)
+	})
+}
