@@ -9,9 +9,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// FindCopies reports for each listed backup whether another store has it with all its records, so that [Catalog.CopyWith] would add
-// nothing. It lists that store once. It reads a manifest there only if the objects have other names or sizes, as after an encryption.
-// It therefore finds no damage that has left the size of an object unchanged.
+// FindCopies reports for each backup whether another store has it with all its records, so that [Catalog.CopyWith] would add
+// nothing. It lists that store once, and reads the original manifests there. Of the other objects, it compares only names and sizes.
 func (c *Catalog) FindCopies(ctx context.Context, backups []*Backup, to storage.Store, o CopyOptions) ([]bool, error) {
 	target := &Catalog{Store: to, Cluster: c.Cluster, Lineage: c.Lineage, VerifyKeys: c.VerifyKeys, Now: c.Now}
 	listed, err := target.Index(ctx)
@@ -41,12 +40,9 @@ func (c *Catalog) isCompleteCopy(ctx context.Context, l Listing, b *Backup, o Co
 		return false
 	}
 
-	existing := b
-	if !slices.Equal(ownObjects(l.objects), ownObjects(b.entry.objects)) {
-		var err error
-		if existing, err = c.Read(ctx, l); err != nil {
-			return false
-		}
+	existing, err := c.Read(ctx, l)
+	if err != nil {
+		return false
 	}
 
 	isSame := existing.DB == b.DB && l.HasObjectsOf(existing.Manifest)
@@ -55,15 +51,4 @@ func (c *Catalog) isCompleteCopy(ctx context.Context, l Listing, b *Backup, o Co
 		return strings.HasPrefix(name, dataStem) && name != existing.Stored.Name
 	})
 	return isSame && !hasLeftover && !o.needsEncryption(existing)
-}
-
-// ownObjects returns the keys and sizes of the objects that a save writes. Records and the runbook are added later.
-func ownObjects(objects []storage.Object) (own []storage.Object) {
-	for _, o := range objects {
-		dir := path.Base(path.Dir(o.Key))
-		if dir != reportsDir && dir != holdsDir && path.Base(o.Key) != runbookName {
-			own = append(own, storage.Object{Key: o.Key, Size: o.Size})
-		}
-	}
-	return own
 }

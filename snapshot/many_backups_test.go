@@ -321,6 +321,9 @@ func TestOneListingShowsWhichCopiesAreComplete(t *testing.T) {
 		case fate == 1 && path.Base(path.Dir(key)) != "reports":
 			to.objects[key] = s.objects[key][1:]
 			isWhole[id] = false
+		case fate == 2 && isManifest(key):
+			to.objects[key] = bytes.ToUpper(s.objects[key])
+			isWhole[id] = false
 		default:
 			to.objects[key] = s.objects[key]
 		}

@@ -127,7 +127,7 @@ func TestCommandsReadFewRecordsOfABucket(t *testing.T) {
 		{inBucket("restore", "--rev", fmt.Sprint(revision-backups/2), "--data-dir", t.TempDir()), "restored", 10},
 		{inBucket("restore", "latest", "--data-dir", t.TempDir()), "restored", backups + 1},
 		{inBucket("snapshot", "prune", "--keep-last", "1"), fmt.Sprintf("remove %d", backups), backups + 1},
-		{copyAll, "already exists", 1},
+		{copyAll, "already exists", backups},
 	} {
 		counts := countRequests(proxy)
 		name := strings.Join(c.args[:2], " ")
