@@ -8,10 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/etcdha/etcdha/internal/clutter"
-	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -28,10 +25,6 @@ const (
 	// maxClusters limits how many top-level directories are searched if no cluster name is given. The bucket may be
 	// shared with other applications.
 	maxClusters = 200
-
-	// parallelReads is the number of backups whose locks are queried concurrently. This hides the latency when a month
-	// of pruned backups must be checked.
-	parallelReads = 16
 
 	// clockSkew is the maximum difference between a host's clock and the store's clock. S3 refuses requests with a larger skew.
 	clockSkew = 15 * time.Minute
@@ -66,8 +59,26 @@ type backupVersions struct {
 	others   [][]storage.Version
 }
 
-// listBackups returns the backups below prefix that have a current or hidden manifest, oldest first.
+// isIntact reports whether each object has only its current version. Such a backup hides nothing.
+func (b *backupVersions) isIntact() bool {
+	wasChanged := func(versions []storage.Version) bool { return len(versions) != 1 || !versions[0].Current }
+	return !wasChanged(b.manifest) && !slices.ContainsFunc(b.others, wasChanged)
+}
+
+// listBackups returns the backups below prefix that have a current or hidden manifest, oldest first. Of the intact backups it returns at
+// most the newest, so that its memory does not grow with the store.
 func listBackups(ctx context.Context, store storage.Versioner, prefix string) (all []*backupVersions, _ error) {
+	add := func(b *backupVersions) {
+		if b.manifest == nil {
+			return
+		}
+		if n := len(all); n > 0 && all[n-1].isIntact() {
+			all = all[:n-1]
+		}
+		all = append(all, b)
+	}
+
+	b := new(backupVersions)
 	for versions, err := range store.Versions(ctx, prefix, "") {
 		if err != nil {
 			return nil, err
@@ -78,17 +89,19 @@ func listBackups(ctx context.Context, store storage.Versioner, prefix string) (a
 			continue
 		}
 
-		if len(all) == 0 || all[len(all)-1].id != id {
-			all = append(all, &backupVersions{id: id})
+		if b.id != id {
+			add(b)
+			b = &backupVersions{id: id}
 		}
-		if b := all[len(all)-1]; name == manifestName {
+		if name == manifestName {
 			b.manifest = versions
 		} else {
 			b.others = append(b.others, versions)
 		}
 	}
 
-	return slices.DeleteFunc(all, func(b *backupVersions) bool { return b.manifest == nil }), nil
+	add(b)
+	return all, nil
 }
 
 // lineage is the result of searching the object versions of one lineage.
@@ -110,16 +123,11 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 	}
 
 	found := make([]Backup, len(all))
-	group, reading := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReads)
-	for i, b := range all {
-		group.Go(func() (err error) {
-			defer fail.Catch(&err)
-			found[i], err = v.findHiddenObjects(reading, b)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+	err = snapshot.ReadEach(ctx, all, func(ctx context.Context, i int, b *backupVersions) (err error) {
+		found[i], err = v.findHiddenObjects(ctx, b)
+		return err
+	})
+	if err != nil {
 		return l, err
 	}
 	l.hidden = slices.DeleteFunc(found, func(b Backup) bool { return len(b.objects) == 0 })
