@@ -96,7 +96,9 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 			return config, fmt.Errorf("cannot fetch endpoints from the member list: %w", answer.Err)
 		}
 		list = survivors.Lists[0]
-		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", sourceOf(survivors, list))
+		if !survivors.HasQuorum {
+			fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", sourceOf(survivors, list))
+		}
 	}
 
 	config.Endpoints = nil
@@ -244,7 +246,7 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 			return nil, fmt.Errorf("skipped, because another endpoint, %s, may still be computing its hash", busy)
 		}
 		if _, err := o.askStatus(ctx, client); err != nil {
-			// The hash has not been requested yet, so this member cannot be busy computing it.
+			// The member has failed while others were hashing. It has no request for the hash, so it cannot be busy computing it.
 			return nil, err
 		}
 
