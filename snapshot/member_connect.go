@@ -112,7 +112,12 @@ func (c *Cluster) Endpoints() []string {
 	for _, m := range c.Members {
 		all = append(all, m.Endpoint)
 	}
-	return append(all, c.skipped...)
+	for _, endpoint := range c.skipped {
+		if !slices.Contains(all, endpoint) { // [Cluster.Discover] may have connected it
+			all = append(all, endpoint)
+		}
+	}
+	return all
 }
 
 // Discover connects to the members that are not among the endpoints, using the client URLs in the member list. It

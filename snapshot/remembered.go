@@ -5,7 +5,12 @@ import "sync"
 // ListOnce makes the catalog and its later copies list each directory only once. It is meant for a command that asks several questions
 // and then ends. The catalog no longer notices what other processes store, until ListOnce is called again. The checks before a
 // deletion always list anew.
-func (c *Catalog) ListOnce() { c.remembered = new(rememberedListings) }
+func (c *Catalog) ListOnce() {
+	if c.remembered == nil {
+		c.remembered = new(rememberedListings)
+	}
+	c.remembered.forget()
+}
 
 // rememberedListings holds the listings of one store. A nil pointer remembers nothing.
 type rememberedListings struct {
@@ -31,7 +36,7 @@ func remember[T any](r *rememberedListings, prefix string, list func() ([]T, err
 	return listed, err
 }
 
-// forget is called after the catalog has written to its store.
+// forget makes the next listings ask the store.
 func (r *rememberedListings) forget() {
 	if r != nil {
 		r.byPrefix.Clear()

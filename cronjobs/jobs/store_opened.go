@@ -59,15 +59,21 @@ func (v *openedStore) listChecked(ctx context.Context) ([]snapshot.Listing, erro
 // mounted. A store that still has a change log passes the check.
 func (v *openedStore) checkEmpty(ctx context.Context, listed []snapshot.Listing) error {
 	_, seen := v.cache.contents()
-	if len(listed) > 0 || len(seen) == 0 {
+	hadBackups := len(seen) > 0 || v.cache.ownership().Lineage != "" // a single run reads only the newest backups
+	if len(listed) > 0 || !hadBackups {
 		return nil
+	}
+
+	had := "backups"
+	if len(seen) > 0 {
+		had = text.Count(len(seen), "backup")
 	}
 
 	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
 		return err
 	}
 	return fail.WithHint(
-		fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, text.Count(len(seen), "backup")),
+		fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, had),
 		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// smallReads limits how many small objects all workers of a daemon read concurrently. It protects the store when the daemon of a large
-// fleet starts.
+// smallReads limits how many small objects all workers of a daemon read concurrently. A large fleet then opens no more connections
+// than one command.
 const smallReads = storage.ParallelReads
 
 // Stores manages the open stores of all workers of a daemon. A bucket is opened once, and all clusters share its
