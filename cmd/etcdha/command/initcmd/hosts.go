@@ -167,10 +167,16 @@ func (s *setup) printUnfinished(ctx context.Context, f *config.File) {
 	// sign of unfinished work.
 	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now()))
 	for _, c := range f.Clusters {
-		askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*struct{}, error) {
-			all = append(all, unfinished.InCluster(ctx, client.ActiveConnection())...)
-			return nil, nil
+		found := askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*[]unfinished.Work, error) {
+			// InCluster reports no error, so make sure first that this member answers.
+			if _, err := client.MemberList(ctx, clientv3.WithSerializable()); err != nil {
+				return nil, err
+			}
+			return new(unfinished.InCluster(ctx, client.ActiveConnection())), nil
 		})
+		if found != nil {
+			all = append(all, *found...)
+		}
 	}
 	option.PrintUnfinished(s.Call, s.out, unfinished.Findings(all...))
 }
@@ -190,24 +196,22 @@ func countMembers(ctx context.Context, c config.Cluster) int {
 	return 0
 }
 
-// askAny sends a request to each member in turn, and returns the first successful response, or nil.
+// askAny sends a request to a configured cluster with [etcdclient.AskAny], and returns the response, or nil.
 func askAny[T any](ctx context.Context, c config.Cluster, ask func(context.Context, *clientv3.Client) (*T, error)) *T {
 	etcd := option.Settings{Live: &c}.Client()
-	for _, endpoint := range endpoints.NewFinder(&c, slog.New(slog.DiscardHandler)).Complete(ctx, *etcd) {
-		client, err := etcd.Dial(endpoint)
+	all := endpoints.NewFinder(&c, slog.New(slog.DiscardHandler)).Complete(ctx, *etcd)
+
+	return etcdclient.AskAny(ctx, all, func(ctx context.Context, endpoint string) (*T, error) {
+		client, err := etcd.DialWithin(ctx, endpoint)
 		if err != nil {
-			continue
+			return nil, err
 		}
+		defer client.Close()
 
 		ctx, cancel := context.WithTimeout(ctx, listTimeout)
-		answer, err := ask(ctx, client)
-		cancel()
-		_ = client.Close() // the request has finished
-		if err == nil {
-			return answer
-		}
-	}
-	return nil
+		defer cancel()
+		return ask(ctx, client)
+	}).Value
 }
 
 // clusterID returns the id of the cluster that this host reaches with a configuration, or 0.
