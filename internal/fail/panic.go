@@ -1,6 +1,7 @@
 package fail
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -56,6 +57,17 @@ func (g *Group) Wait() {
 	if g.first != nil {
 		panic(forwardedPanic{g.first})
 	}
+}
+
+// Together calls do for 0 to n-1 at the same time, in a [Group]. It returns the first error in that order.
+func Together(n int, do func(i int) error) error {
+	errs := make([]error, n)
+	var all Group
+	for i := range n {
+		all.Go(func() { errs[i] = do(i) })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
 }
 
 // panicError is a panic that was caught.

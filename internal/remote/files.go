@@ -2,7 +2,6 @@ package remote
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -98,7 +97,7 @@ func copyChunks(write func(Chunk) error, target string, read func(Chunk) (Chunk,
 
 	for offset := int64(chunkSize); ; offset += window * chunkSize {
 		chunks := make([]Chunk, window)
-		err := together(window, func(i int) (err error) {
+		err := fail.Together(window, func(i int) (err error) {
 			chunks[i], err = read(Chunk{File: source, Offset: offset + int64(i)*chunkSize})
 			chunks[i].File = target
 			return err
@@ -111,21 +110,10 @@ func copyChunks(write func(Chunk) error, target string, read func(Chunk) (Chunk,
 		if last >= 0 {
 			chunks = chunks[:last+1]
 		}
-		if err := together(len(chunks), func(i int) error { return write(chunks[i]) }); err != nil || last >= 0 {
+		if err := fail.Together(len(chunks), func(i int) error { return write(chunks[i]) }); err != nil || last >= 0 {
 			return err
 		}
 	}
-}
-
-// together calls do with the numbers from 0 to n-1 at the same time, and returns the error of the lowest one that fails.
-func together(n int, do func(i int) error) error {
-	errs := make([]error, n)
-	var all fail.Group
-	for i := range n {
-		all.Go(func() { errs[i] = do(i) })
-	}
-	all.Wait()
-	return cmp.Or(errs...)
 }
 
 // Read implements [Conn.Read].

@@ -16,8 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -135,18 +133,6 @@ func (p *prober) runStep(ctx context.Context, step step) error {
 	return nil
 }
 
-// together calls do with the numbers from 0 to n-1 at the same time, so that their round trips overlap. It returns the first error.
-func together(n int, do func(i int) error) error {
-	var group errgroup.Group
-	for i := range n {
-		group.Go(func() (err error) {
-			defer fail.Catch(&err)
-			return do(i)
-		})
-	}
-	return group.Wait()
-}
-
 // checkRoundTrip puts small objects and reads them back. It times the first one, which has the store to itself.
 func (p *prober) checkRoundTrip(ctx context.Context) (string, error) {
 	start := p.Now()
@@ -155,7 +141,7 @@ func (p *prober) checkRoundTrip(ctx context.Context) (string, error) {
 	}
 	took := p.Now().Sub(start)
 
-	if err := together(smallObjects-1, func(i int) error { return p.putAndRead(ctx, p.roundTripKey(1+i)) }); err != nil {
+	if err := fail.Together(smallObjects-1, func(i int) error { return p.putAndRead(ctx, p.roundTripKey(1+i)) }); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("a small object was written and read back in %v", took.Round(time.Millisecond)), nil
@@ -230,7 +216,7 @@ func content(i int) []byte { return fmt.Appendf(nil, "writer %d", i) }
 
 // checkListing writes objects and checks that each object is listed immediately.
 func (p *prober) checkListing(ctx context.Context) (string, error) {
-	if err := together(smallObjects, func(i int) error { return p.putAndList(ctx, i) }); err != nil {
+	if err := fail.Together(smallObjects, func(i int) error { return p.putAndList(ctx, i) }); err != nil {
 		return "", err
 	}
 	return "an object is listed as soon as it exists", nil
@@ -391,7 +377,7 @@ func (p *prober) deleteBelow(ctx context.Context, dir string) error {
 		keys = append(keys, o.Key)
 	}
 
-	return together(len(keys), func(i int) error {
+	return fail.Together(len(keys), func(i int) error {
 		if err := p.store.Delete(ctx, keys[i]); !errors.Is(err, storage.ErrLocked) {
 			return err
 		}
