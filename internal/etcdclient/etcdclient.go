@@ -80,7 +80,7 @@ func (c Config) DialWithin(ctx context.Context, endpoint string, options ...grpc
 	cfg.MaxUnaryRetries = maxRetries
 	cfg.MaxCallRecvMsgSize = cmp.Or(c.MaxReply, defaultMaxReply)
 	cfg.DialOptions = append(cfg.DialOptions,
-		grpc.WithChainUnaryInterceptor(shareWait(endpoint), failLoginFast, withHeader),
+		grpc.WithChainUnaryInterceptor(shareWait(endpoint, c.CommandTimeout), failLoginFast, withHeader),
 		grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(streamWindow),
 		grpc.WithReadBufferSize(readBuffer))
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -59,11 +60,11 @@ func failLoginFast(
 }
 
 // shareWait makes the requests of a command share one timeout for connecting to an endpoint; see [silence.Policy].
-func shareWait(endpoint string) grpc.UnaryClientInterceptor {
+func shareWait(endpoint string, timeout time.Duration) grpc.UnaryClientInterceptor {
 	return func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {
-		if isWaitUsedUp(ctx, endpoint, conn) {
+		if isWaitUsedUp(ctx, endpoint, timeout, conn) {
 			return context.DeadlineExceeded
 		}
 		return invoke(ctx, method, req, reply, conn, opts...)
@@ -71,7 +72,7 @@ func shareWait(endpoint string) grpc.UnaryClientInterceptor {
 }
 
 // isWaitUsedUp waits for a connection. It reports whether that wait has ended before ctx, because of earlier waits.
-func isWaitUsedUp(ctx context.Context, endpoint string, conn *grpc.ClientConn) bool {
+func isWaitUsedUp(ctx context.Context, endpoint string, timeout time.Duration, conn *grpc.ClientConn) bool {
 	memory := silence.Of(ctx).Members
 	if memory == nil {
 		return false
@@ -80,6 +81,9 @@ func isWaitUsedUp(ctx context.Context, endpoint string, conn *grpc.ClientConn) b
 	if !isLimited {
 		return false
 	}
+
+	// A short request, such as a login, must not use up the whole wait for a slow member.
+	limit = max(limit, timeout)
 
 	err := memory.Await(ctx, hostOf(endpoint), limit, func(ctx context.Context) error { return awaitConnection(ctx, conn) })
 	return IsTimeout(err) && ctx.Err() == nil
