@@ -107,7 +107,7 @@ func (l *observer) hasEnough(replies []etcdclient.Reply[*answer]) bool {
 		}
 	}
 	return slices.ContainsFunc(answers, func(a *answer) bool {
-		return a.status.Leader == a.id && a.list != nil && etcdclient.AreMissingAmong(replies, a.list.clientURLs())
+		return a.status.Leader == a.id && a.list != nil && etcdclient.AreMissingAmong(replies, a.list.ClientURLs())
 	})
 }
 
@@ -144,7 +144,8 @@ func (l *List) has(id quorum.ID) bool {
 	return slices.ContainsFunc(l.Members, func(m Listed) bool { return m.ID == id })
 }
 
-func (l *List) clientURLs() (urls []string) {
+// ClientURLs returns the client URLs of all members.
+func (l *List) ClientURLs() (urls []string) {
 	for _, m := range l.Members {
 		urls = append(urls, m.ClientURLs...)
 	}

@@ -95,13 +95,16 @@ func (r Reply[T]) IsMissing() bool { return errors.Is(r.Err, ErrNotAwaited) }
 
 func (r Reply[T]) hasSucceeded() bool { return r.Err == nil }
 
-// AskAny is [AskAll] for a read that any member can answer. It returns the successful reply of the first endpoint that has one.
-// If there is none, the reply has the joined errors.
+// AskAny is [AskAll] for a read that any member can answer. It returns the [First] successful reply.
 func AskAny[T any](ctx context.Context, endpoints []string, request Request[T]) Reply[T] {
 	hasAnswer := func(replies []Reply[T]) bool { return slices.ContainsFunc(replies, Reply[T].hasSucceeded) }
+	return First(AskAll(ctx, endpoints, request, hasAnswer))
+}
 
+// First returns the successful reply of the first endpoint that has one. If there is none, the reply has the joined errors.
+func First[T any](replies []Reply[T]) Reply[T] {
 	var errs []error
-	for _, r := range AskAll(ctx, endpoints, request, hasAnswer) {
+	for _, r := range replies {
 		if r.Err == nil {
 			return r
 		}

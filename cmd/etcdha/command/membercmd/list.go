@@ -81,11 +81,18 @@ type listReply = etcdclient.Reply[membership.List]
 
 // listFromAny returns the member list of the first endpoint that has one.
 func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, timeout time.Duration) listReply {
-	return etcdclient.AskAny(ctx, m.Endpoints, func(ctx context.Context, endpoint string) (membership.List, error) {
+	request := func(ctx context.Context, endpoint string) (membership.List, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return m.Client.Members(ctx, endpoint, linearizable)
-	})
+	}
+
+	// An earlier endpoint takes precedence, unless the list shows that it belongs to the same cluster.
+	isEnough := func(replies []listReply) bool {
+		i := slices.IndexFunc(replies, func(r listReply) bool { return r.Err == nil })
+		return i >= 0 && etcdclient.AreMissingAmong(replies[:i], replies[i].Value.ClientURLs())
+	}
+	return etcdclient.First(etcdclient.AskAll(ctx, m.Endpoints, request, isEnough))
 }
 
 // currentList returns the linearizable member list. If that fails, it also returns an observation that has the list of at least
