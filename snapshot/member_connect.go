@@ -43,7 +43,14 @@ func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster
 
 // lacksOnlyFollowers reports whether a leader has answered, and the missing replies are those of its own members. Such a member
 // cannot have newer data than its leader.
+//
+// If most replies are missing, they are awaited. The leader may have lost its quorum, and a follower is the better source.
 func lacksOnlyFollowers(replies []memberReply) bool {
+	missing := slices.DeleteFunc(slices.Clone(replies), func(r memberReply) bool { return !r.IsMissing() })
+	if len(missing) > len(replies)/2 {
+		return false
+	}
+
 	return slices.ContainsFunc(replies, func(r memberReply) bool {
 		return r.Err == nil && r.Value.IsLeader() && etcdclient.AreMissingAmong(replies, r.Value.advertised)
 	})
