@@ -41,7 +41,10 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	bucket.Configure(transport, roots, s.proxy, s.timeout, s.rateLimit)
 
 	// Do not follow redirects. Another server would receive the objects and the credentials, and could pose as the store.
-	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := &http.Client{
+		Transport:     bucket.Pace(transport),
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 
 	// A MaxRetries of -1 disables retries; 0 would select the SDK's default.
 	retry := policy.RetryOptions{MaxRetries: cmp.Or(int32(s.retries-1), -1), RetryDelay: firstWait, MaxRetryDelay: s.retryWait}

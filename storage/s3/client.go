@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
@@ -54,7 +55,7 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		if c, ok := cfg.HTTPClient.(*awshttp.BuildableClient); ok {
-			o.HTTPClient = &http.Client{Transport: c.GetTransport(), CheckRedirect: followToTLS}
+			o.HTTPClient = &http.Client{Transport: bucket.Pace(c.GetTransport()), CheckRedirect: followToTLS}
 		}
 
 		o.Credentials = keys
@@ -118,6 +119,7 @@ func newRetryer(attempts int, wait time.Duration) aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts = attempts
 		o.MaxBackoff = wait
+		o.RateLimiter = ratelimit.None // one burst of refusals would use up the quota of retries; see [bucket.Pace]
 		o.Retryables = append([]retry.IsErrorRetryable{retry.IsErrorRetryableFunc(retryable)}, o.Retryables...)
 	})
 }
