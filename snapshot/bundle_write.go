@@ -74,7 +74,7 @@ func (c *Catalog) writeBundle(ctx context.Context, older []storage.Object, now t
 		return err
 	}
 	copies := bundle.OpenNewest(ctx, c.Store, older)
-	defer copies.Close() // the originals replace a damaged bundle
+	defer func() { _ = copies.Close() }() // the originals replace a damaged bundle
 
 	var batch []storage.Object
 	for e, err := range c.scanEntries(ctx, c.prefix()) {

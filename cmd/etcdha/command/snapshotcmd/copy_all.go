@@ -5,24 +5,34 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
-	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// An upload buffers a backup up to a limit, so the sizes decide how many backups are copied at the same time. Small backups cost
-// round trips, and gain the most. Two large ones keep a link busy while one of them is read back.
-const (
-	copyBudget = 32 << 20 // in bytes
-	minCopies  = 2
-	maxCopies  = 16
-)
+// smallBackup is the size up to which a copy costs round trips rather than bandwidth, in bytes.
+const smallBackup = 8 << 20
+
+// copiesAtOnce returns how many backups are copied at the same time. Each upload has its own buffers, and a copy that is killed
+// while it encrypts leaves an object that blocks the next attempt. A directory has no round trips to hide, and may run out of space.
+func copiesAtOnce(copies []*backupCopy, to storage.Store, seal snapshot.CopyOptions) int {
+	isLarge := func(k *backupCopy) bool { return k.Stored.Size > smallBackup }
+	switch {
+	case kinds.IsDirectory(to.String()):
+		return 1
+	case seal.Recipients != nil, slices.ContainsFunc(copies, isLarge):
+		return 2
+	}
+	return 6
+}
 
 // backupCopy is the copy of one backup.
 type backupCopy struct {
@@ -93,29 +103,26 @@ func (o *copyOptions) planCopies(
 
 // runCopies finishes all copies. After ctx has ended, it starts no more, and they finish with its error.
 func runCopies(ctx context.Context, copies []*backupCopy, to storage.Store, seal snapshot.CopyOptions, progress *copyProgress) {
-	var running fail.Group
-	defer running.Wait()
-
-	budget := semaphore.NewWeighted(copyBudget)
+	var running errgroup.Group
+	running.SetLimit(copiesAtOnce(copies, to, seal))
 	for _, k := range copies {
-		share := min(max(k.Stored.Size, copyBudget/maxCopies), copyBudget/minCopies)
-		k.err = budget.Acquire(ctx, share)
-		if k.err != nil {
-			close(k.finished)
-			continue
-		}
-
-		running.Go(func() {
-			defer budget.Release(share)
+		running.Go(func() error {
 			defer close(k.finished)
 			defer fail.Catch(&k.err)
+
+			k.err = ctx.Err()
+			if k.err != nil {
+				return nil
+			}
 
 			from := *k.catalog
 			from.Progress = func(done, _ int64) { progress.set(k, done) }
 			k.copied, k.err = from.CopyWith(ctx, k.Backup, to, seal)
 			progress.set(k, k.Stored.Size)
+			return nil
 		})
 	}
+	_ = running.Wait() // each copy has its own error
 }
 
 // print prints the result in one line. It returns the error of a copy that has failed, or is incomplete.
