@@ -25,6 +25,15 @@ func TestSaveDoesNotWaitForSilentFollower(t *testing.T) {
 	expect.Equal(t, "endpoints of the cluster", len(c.Endpoints()), 3)
 }
 
+func TestSlowFollowersAreAwaitedIfOnlyTheLeaderHasAnswered(t *testing.T) {
+	members := three(t)
+	members[0].delay = slowAnswer
+	members[2].delay = slowAnswer
+
+	m := must.Get(connect(t, members...).Choose(t.Context(), false))
+	expect.Equal(t, "the leader is chosen", m.IsLeader(), false)
+}
+
 // The newest member decides about the lineage of a backup.
 func TestSlowLeaderIsAwaited(t *testing.T) {
 	members := three(t)

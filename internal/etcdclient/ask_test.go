@@ -95,6 +95,22 @@ func TestSilentEndpointIsNotAwaitedTwice(t *testing.T) {
 	}
 }
 
+// A member that has missed one short request, such as a login, may only be slow.
+func TestShortRequestsDoNotUseUpTheTimeout(t *testing.T) {
+	address := silent(t)
+	ctx, cancel := context.WithTimeout(afterSilence(t, address, 2*time.Second), 300*time.Millisecond)
+	defer cancel()
+
+	client, err := etcdclient.Config{InsecureTransport: true, CommandTimeout: 5 * time.Second}.DialWithin(ctx, address)
+	expect.NoError(t, err)
+	defer client.Close()
+
+	_, err = client.MemberList(ctx)
+	if ctx.Err() == nil {
+		t.Errorf("the request has ended before its context, with %v", err)
+	}
+}
+
 func TestAreMissingAmong(t *testing.T) {
 	replies := []etcdclient.Reply[int]{{Endpoint: "alias:2379"}, {Endpoint: "10.0.0.2:2379", Err: etcdclient.ErrNotAwaited}}
 	expect.Equal(t, "a listed member", etcdclient.AreMissingAmong(replies, []string{"https://10.0.0.2:2379"}), true)
