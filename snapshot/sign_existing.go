@@ -50,13 +50,16 @@ func (c *Catalog) SignExisting(ctx context.Context, key ed25519.PrivateKey) (int
 	return int(signed.Load()), err
 }
 
+// parallelWrites is how many backups are signed at the same time. A store slows down only its reads if the server is busy.
+const parallelWrites = 16
+
 // eachManifest calls do, in parallel, with the intact manifests of either the signed or the unsigned backups.
 func (c *Catalog) eachManifest(ctx context.Context, listed []Listing, signed bool, do func(context.Context, Listing, []byte) error) error {
 	unchecked := *c
 	unchecked.VerifyKeys = nil
 
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(8)
+	group.SetLimit(parallelWrites)
 	for _, l := range listed {
 		if l.Signed != signed {
 			continue
