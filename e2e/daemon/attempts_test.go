@@ -54,8 +54,11 @@ func startReadOnly(t *testing.T) *readOnly {
 // config writes a configuration whose daily backup is due in two seconds, and returns its path.
 func (r *readOnly) config(t *testing.T, top, cluster string) string {
 	t.Helper()
-	due := time.Now().UTC().Add(2 * time.Second)
+	return r.configDueAt(t, time.Now().UTC().Add(2*time.Second), top, cluster)
+}
 
+func (r *readOnly) configDueAt(t *testing.T, due time.Time, top, cluster string) string {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	e2etest.WriteFile(t, file, fmt.Sprintf(`{%s webhooks: [{name: a, url: "%s/hunter2"}], stores: {s: {url: %q}},
   clusters: [{%s name: default, endpoints: %s, tls: %s, stores: [s], encryption: {recipients: [none]},
@@ -128,7 +131,7 @@ func TestARefusedBackupIsToldAfterAMinute_long(t *testing.T) {
 func TestAStoppedSingleRunAlerts(t *testing.T) {
 	t.Parallel()
 	r := startReadOnly(t)
-	config := r.config(t, "", "")
+	config := r.configDueAt(t, time.Now().UTC(), "", "") // as in a CronJob; a run leaves its retries to the next scheduled one
 	run := e2etest.StartEtcdha(t, e2etest.With([]string{"daemon", "--config", config, "--once", "snapshot"}, e2etest.BriefLease...)...)
 	wait.Until(t, "status shows the first attempt", statusSays(t, config, "snapshot failed", true))
 
