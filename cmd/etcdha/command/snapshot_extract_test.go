@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -79,6 +80,10 @@ func (m *countedMember) put(o storedObject, metadata string, options ...clientv3
 // extracted is all that a user sees of snapshot extract.
 type extracted struct{ Stdout, Stderr, Err string }
 
+// otherProcess matches a line that depends on the machine. A snapshot looks at the WAL of every running etcd, and another test may
+// just be writing one.
+var otherProcess = regexp.MustCompile(`level=INFO msg="cannot copy the db file from this host.*\n`)
+
 // extract runs snapshot extract, after it has reset the counts.
 func (m *countedMember) extract(line string) extracted {
 	m.reads.Store(0)
@@ -90,6 +95,7 @@ func (m *countedMember) extract(line string) extracted {
 	err := runApp(m.t.Context(), app, strings.Fields("etcdha snapshot extract --endpoints "+m.url+" "+line))
 
 	e := extracted{Stdout: stdout.String(), Stderr: logTime.ReplaceAllString(stderr.String(), "")}
+	e.Stderr = otherProcess.ReplaceAllString(e.Stderr, "")
 	if err != nil {
 		e.Err = err.Error() + "\n" + fail.Hint(err)
 	}
