@@ -35,8 +35,8 @@ type ObserveOptions struct {
 	// logs each such connection, so do not set TryPeers for repeated observations.
 	TryPeers bool
 
-	// SkipsStragglers ends the wait for other members soon after the leader has answered. A slow member then looks like one that is
-	// down, so the observation must not be used to judge the members or to change them.
+	// SkipsStragglers ends the wait for other members soon after the leader has answered. A slow member is then reported as down.
+	// Do not use such an observation to judge or change the members.
 	SkipsStragglers bool
 
 	// OnNoLeader is called as soon as a member reports that it has no leader, so that the caller can use the wait for the other

@@ -17,7 +17,7 @@ import (
 const bundleBatch = 32
 
 // RenewBundle writes a new bundle for all lineages of the cluster, if enough records have been added since the last one. It returns
-// the bundles that are no longer needed, for the caller to delete. It holds neither the listing nor the records in memory.
+// the obsolete bundles, which the caller should delete. It streams the listing and the records to limit its memory use.
 func (c *Catalog) RenewBundle(ctx context.Context, now time.Time) (obsolete []storage.Object, _ error) {
 	everything := *c
 	everything.Lineage = ""
@@ -98,7 +98,7 @@ func (c *Catalog) writeBundle(ctx context.Context, older []storage.Object, now t
 	return w.Save(ctx, c.Store, c.Cluster, now)
 }
 
-// addToBundle adds the given records, except for those that are damaged or unreadable.
+// addToBundle adds records to a bundle. It skips damaged and unreadable records.
 func (c *Catalog) addToBundle(ctx context.Context, w *bundle.Writer, records []storage.Object, copies *bundle.Reader) error {
 	content := make([][]byte, len(records))
 	for i, o := range records {

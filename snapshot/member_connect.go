@@ -208,8 +208,8 @@ func (m *Member) identify(ctx context.Context) (err error) {
 	return err
 }
 
-// isRemoved reports whether a member is no longer in its own member list, which may be nil. Such a member still answers for
-// a second, and panics if it is asked for its status.
+// isRemoved reports whether a member is missing from its own member list. The list may be nil. A removed member still answers
+// for a second, and panics on a status request.
 func isRemoved(list *pb.MemberListResponse) bool {
 	id := list.GetHeader().GetMemberId() // a proxy reports member id 0
 	return id != 0 && !slices.ContainsFunc(list.Members, func(listed *pb.Member) bool { return listed.ID == id })
