@@ -63,15 +63,20 @@ func hasReason(err error, reason string) bool {
 	return ok && e.reason == reason
 }
 
-// certificateForClients reports whether the client certificate allows client authentication. A certificate without
-// extended key usages allows every use.
+// certificateForClients reports whether the client certificate allows client authentication.
 func (c Config) certificateForClients() bool {
 	pair, err := c.keyPair()
 	if err != nil {
 		return true // an unreadable certificate is a different problem
 	}
-	usages := pair.Leaf.ExtKeyUsage
-	return len(usages)+len(pair.Leaf.UnknownExtKeyUsage) == 0 ||
+	return IsForClients(pair.Leaf)
+}
+
+// IsForClients reports whether a certificate allows client authentication. A certificate without extended key usages allows
+// every use.
+func IsForClients(cert *x509.Certificate) bool {
+	usages := cert.ExtKeyUsage
+	return len(usages)+len(cert.UnknownExtKeyUsage) == 0 ||
 		slices.Contains(usages, x509.ExtKeyUsageClientAuth) || slices.Contains(usages, x509.ExtKeyUsageAny)
 }
 

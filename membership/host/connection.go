@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"log/slog"
 	"slices"
 	"strings"
@@ -108,7 +107,7 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 		found.Endpoints = []string{clientURL(setup)}
 		source = "the flags of etcd"
 		found.CACert = fileOf(setup, "trusted-ca-file")
-		found.Cert, found.Key = clientCertificate(setup)
+		found.Cert, found.Key, _ = ClientCertificate(setup) // without a certificate, a URL without TLS still works
 	} else if isKubeadm {
 		return kubeadm, pki
 	}
@@ -120,18 +119,6 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 		found.Key = kubeadm.Key
 	}
 	return found, source
-}
-
-// clientCertificate picks one of etcd's own certificates for use as a client certificate. It prefers the server
-// certificate. If that certificate allows only server authentication, it returns the peer certificate.
-func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
-	value := func(name string) string { return fileOf(setup, name) }
-	chain, err := etcdclient.CertificatesIn(value("cert-file"))
-	onlyServer := err == nil && slices.Equal(chain[0].ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth})
-	if onlyServer && value("peer-cert-file") != "" {
-		return value("peer-cert-file"), value("peer-key-file")
-	}
-	return value("cert-file"), value("key-file")
 }
 
 // fileOf takes the name of an etcd setting whose value is a file, and returns that file's path on the host. If the path

@@ -321,12 +321,11 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 			}
 		}
 	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
-		if found, ok := etcdclient.Kubeadm(host.CertificatesDir()); ok {
-			o.announce(c, "Using the certificate "+found.Cert)
-			config.CACert = found.CACert
-			config.Cert = found.Cert
-			config.Key = found.Key
-		} else if found, _ := host.OwnConnection(); found.Cert != "" {
+		found, isKubeadm := etcdclient.Kubeadm(host.CertificatesDir())
+		if !isKubeadm {
+			found = hostConnection()
+		}
+		if found.Cert != "" {
 			o.announce(c, "Using the certificate "+found.Cert)
 			config.CACert = found.CACert
 			config.Cert = found.Cert

@@ -1,6 +1,7 @@
 package option
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
@@ -18,10 +20,32 @@ import (
 // setupFor returns how this host runs the etcd of some endpoints. Tests replace it.
 var setupFor = host.SetupFor
 
-// explainOutages makes the command pass its error through [ExplainOutage].
+// explainOutages makes the command pass its error through [explainMissingCertificate] and [ExplainOutage].
 func explainOutages(ctx context.Context, c *cmdline.Call, config etcdclient.Config) {
 	ctx = context.WithoutCancel(ctx) // the caller may cancel ctx before the command ends
-	c.ExplainWith(func(err error) error { return ExplainOutage(ctx, config, err) })
+	c.ExplainWith(func(err error) error { return ExplainOutage(ctx, config, explainMissingCertificate(config, err)) })
+}
+
+// explainMissingCertificate replaces err if this host's etcd has rejected a connection without a client certificate, and none of
+// etcd's own certificates could be used.
+func explainMissingCertificate(config etcdclient.Config, err error) error {
+	if config.Cert != "" || !etcdclient.IsRejected(err) {
+		return err
+	}
+
+	setup, setupErr := setupFor(config.Endpoints)
+	if setupErr != nil || !host.IsAmong(setup, config.Endpoints) {
+		return err
+	}
+
+	own, _ := host.FindEtcd(nil, setup, "")
+	_, _, missing := host.ClientCertificate(setup)
+	if missing == nil || !slices.ContainsFunc(config.Endpoints, func(url string) bool { return !host.IsNotHTTPS(url) }) {
+		return err
+	}
+	return fail.WithHint(missing,
+		"pass a certificate that the CA for clients has signed:\n  --endpoints %s --cacert %s --cert FILE --key FILE",
+		strings.Join(config.Endpoints, ","), text.Quote(cmp.Or(config.CACert, own.CACert)))
 }
 
 // ExplainOutage replaces the hint of err if no endpoint answers, and one of them is an etcd on this host that has lost its
