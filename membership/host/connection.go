@@ -87,7 +87,7 @@ func CheckHasEtcd() error {
 //
 // FindEtcd looks in this order: the files of an installer such as k3s, the apiserver's flags, etcd's own flags, and
 // kubeadm's default files. The apiserver's flags come before etcd's, because an etcd on this host may be unrelated to
-// Kubernetes.
+// Kubernetes. If the host's files do not show where etcd listens, its flags are those of its process.
 func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found etcdclient.Config, source string) {
 	if i := setup.Installer; i != nil && HasContent(i.Cert) {
 		// Ignore plain HTTP URLs. They belong to the temporary etcd that k3s runs without TLS during a cluster reset.
@@ -96,6 +96,10 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 			listening = []string{"https://" + DefaultEndpoint}
 		}
 		return etcdclient.Config{Endpoints: []string{ownURL(listening)}, CACert: i.CACert, Cert: i.Cert, Key: i.Key}, i.Name
+	}
+
+	if listening := setup.Value("listen-client-urls"); f == nil && (listening == "" || strings.ContainsAny(listening, "$%")) {
+		setup = setup.AsRunning()
 	}
 
 	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)

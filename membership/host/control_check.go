@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/filelock"
-	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -32,7 +30,7 @@ func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (
 	}
 
 	for _, p := range programs {
-		if err := p.manager.check(starts); err != nil && !p.foreign {
+		if err := p.begin(starts); err != nil && !p.foreign {
 			unlock()
 			return nil, err
 		}
@@ -40,20 +38,31 @@ func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (
 	return unlock, nil
 }
 
-// lock takes the file lock that serializes stops and starts on this host. The lock file is next to the static pod
-// manifests, or else in the directory of the systemd units. If neither directory exists, the host needs no lock.
+// begin checks a program before it is stopped or started. It also records etcd's unit, which may be known only from its process.
+func (p *Program) begin(starts bool) error {
+	if p.setup == nil || p.setup.Unit == nil {
+		return p.manager.check(starts)
+	}
+	if err := checkCanDisable(p.setup); err != nil {
+		return err
+	}
+	return RecordUnit()
+}
+
+// lockFile serializes stops and starts on this host. /run is writable even where /etc is not.
+const lockFile = "/run/etcdha-host.lock"
+
+// lock takes the lock on [lockFile], and waits for another process that holds it.
 func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
-	dirs := []string{staticpod.AsideDir, filepath.Dir(UnitFile)}
-	for began := c.Now(); len(dirs) > 0; {
-		f, err := filelock.Open(filepath.Join(dirs[0], ".etcdha-host.lock"), os.O_RDWR|os.O_CREATE)
+	for began := c.Now(); ; {
+		f, err := filelock.Open(lockFile, os.O_RDWR|os.O_CREATE)
 		switch {
 		case err == nil:
 			return func() { _ = f.Close() }, nil
-		case errors.Is(err, fs.ErrNotExist):
-			dirs = dirs[1:]
-			continue
-		case !errors.Is(err, unix.EWOULDBLOCK):
+		case errors.Is(err, fs.ErrPermission):
 			return nil, fail.WithHint(err, "run it as root")
+		case !errors.Is(err, unix.EWOULDBLOCK):
+			return nil, err
 		case c.Now().Sub(began) >= c.Wait:
 			return nil, fail.Unsafef("after %s, another etcdha process is still stopping or starting programs on this host", c.Wait)
 		}
@@ -63,7 +72,6 @@ func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 			return nil, err
 		}
 	}
-	return func() {}, nil
 }
 
 // tryKubelet tests that kubelet survives a restart. Call it before stopping static pods, because only kubelet can start

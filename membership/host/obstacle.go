@@ -60,7 +60,7 @@ func checkFreeSpace(dir, user string, need uint64) error {
 
 	// A file system without a limit reports a total of 0 blocks or inodes.
 	switch free := freeBytesFor(user, &disk); {
-	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
+	case isReadOnly(dir):
 		return fail.WithHint(fmt.Errorf("the disk that holds %s is read-only", dir),
 			"see dmesg, remount the disk read-write, and repeat the command")
 	case disk.Blocks > 0 && free < need:

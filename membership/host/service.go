@@ -15,8 +15,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// UnitFile is the path of the etcd unit that etcdha writes on a host that has no such unit.
-const UnitFile = "/etc/systemd/system/etcd.service"
+const (
+	// UnitDir is the directory in which units are installed and enabled.
+	UnitDir = "/etc/systemd/system"
+
+	// UnitFile is the path of the etcd unit that etcdha writes on a host that has no such unit.
+	UnitFile = UnitDir + "/etcd.service"
+)
 
 // ErrStartsLater means that etcdha runs in the ExecStartPre= of etcd's unit. etcd can start only after etcdha has exited.
 var ErrStartsLater = errors.New("systemd will start etcd after this command exits")
@@ -145,7 +150,10 @@ func isGuarded(s *etcdflags.Setup) bool {
 
 // NeedsGuard reports whether this host's etcd still needs the edit from [Guarded], which makes etcd refuse to start without
 // data. It returns false if the host has no etcd manifest or unit that etcdha may edit.
-func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil && !isGuarded(s) }
+func NeedsGuard(s *etcdflags.Setup) bool {
+	isEditable := s.Path != "" && s.Err == nil && s.CheckEditable() == nil
+	return isEditable && !isGuarded(s)
+}
 
 // guardMarker returns the path of a marker file. The file records that an edit is still due: once etcd has joined the
 // cluster, it must be configured to refuse to start without data; see [Guarded]. The edit has to wait because it removes the

@@ -75,7 +75,9 @@ type Etcd struct {
 	IsPod      bool
 	Program    string // see [etcdflags.Setup.Program]
 
-	Refusal   *remote.Failure // why etcdha must not change this etcd, or nil
+	Unmanageable *remote.Failure // see [host.CheckManageable]
+
+	Refusal   *remote.Failure // why etcdha must not change the members of this etcd's cluster, or nil
 	Warning   string          // set if the next run of an installer can undo a membership change
 	Configure string          // how to change settings through the installer
 }
@@ -129,6 +131,7 @@ func localEtcd() Etcd {
 		File: setup.Path, Flags: onHost(setup.Flags, setup.OnHost), Version: setup.Server().Version, Owner: setup.Owner(),
 		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err), IsPod: setup.Image != "", Program: setup.Program(),
 	}
+	e.Unmanageable = remote.NewFailure(host.CheckManageable(setup))
 	if setup.Installer != nil {
 		e.Warning, e.Configure = setup.Installer.Members, setup.Installer.Configure
 	}

@@ -73,6 +73,9 @@ func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 	if setup.DataDir() == "" || setup.Image == "" && isScript {
 		return
 	}
+	if !setup.ShowsEtcd() || setup.CheckEditable() != nil { // the new host would not find the copy, or could not edit it
+		return
+	}
 
 	isTransient := func(name string) bool { return strings.HasPrefix(name, "/run/systemd/") }
 	m.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: setup.Flags, Binary: binary}

@@ -125,7 +125,11 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 			continue
 		}
 
-		if err := h.Etcd.Refusal.Err(); err != nil {
+		refusal := h.Etcd.Refusal
+		if r.arrivalAt(h) != nil || r.departureFrom(h) != nil { // etcd is started or stopped only on these hosts
+			refusal = h.Etcd.Unmanageable
+		}
+		if err := refusal.Err(); err != nil {
 			return fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, err))
 		}
 		w.warn(h.Etcd.Warning)

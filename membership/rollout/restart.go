@@ -198,9 +198,9 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 			continue
 		case err != nil:
 			return err
-		case h.Etcd.Refusal != nil:
-			return fail.ReplaceHint(fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, h.Etcd.Refusal.Err())), "%s",
-				cmp.Or(h.Etcd.Configure, fail.Hint(h.Etcd.Refusal.Err())))
+		case h.Etcd.Unmanageable != nil:
+			return fail.ReplaceHint(fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, h.Etcd.Unmanageable.Err())), "%s",
+				cmp.Or(h.Etcd.Configure, fail.Hint(h.Etcd.Unmanageable.Err())))
 		case h.Etcd.Owner != r.owner(m.ID):
 			return r.whyNotMain(ctx, h, m)
 		}

@@ -126,6 +126,9 @@ type Etcd struct {
 	PathErr    *remote.Failure `json:"pathErr,omitempty"`    // etcd's directories cannot be found, so Data is unknown
 	AddressErr *remote.Failure `json:"addressErr,omitempty"` // etcd is set to listen on an address that the host no longer has
 	DiskErr    *remote.Failure `json:"diskErr,omitempty"`    // a disk that etcd needs is full or read-only
+
+	// Unmanageable is why etcdha cannot stop, start and configure this etcd, or nil.
+	Unmanageable *remote.Failure `json:"unmanageable,omitempty"`
 }
 
 // Events describes a host's member of a second etcd cluster. kube-apiserver uses that second cluster only to store

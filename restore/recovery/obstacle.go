@@ -45,11 +45,17 @@ func (h *Host) prepareErr() error {
 	if h.Unmovable != nil {
 		return h.Unmovable
 	}
+	if h.Etcd.Unmanageable != nil {
+		return fail.As(fail.ErrUnsafe, h.Etcd.Unmanageable.Err())
+	}
 	return cmp.Or(h.Etcd.AddressErr, h.Unprepared).Err()
 }
 
 // observeErr returns the reason why the state of the host's etcd is unknown, or nil.
 func (h *Host) observeErr() error {
+	if h.Etcd.PathErr != nil && h.Etcd.Unmanageable != nil { // a script may hide the directories
+		return h.prepareErr()
+	}
 	if h.canRenew() { // renewing the certificates will fix ClientErr
 		return h.Etcd.PathErr.Err()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
@@ -155,7 +156,8 @@ func setUpEtcd(on []*Host) (*Step, error) {
 	for _, h := range on {
 		if !h.Kubeadm.Program || !h.Kubeadm.Authorities {
 			return nil, fail.WithHint(fail.Unsafef("%s has no systemd unit or static pod manifest for etcd", h.Name),
-				"create etcd's unit or manifest, using another host as a model, and repeat the command")
+				"if a unit on that host starts etcd, write its name, such as etcd3.service, to %s, and repeat the command\n"+
+					"otherwise, create etcd's unit or manifest, using another host as a model", etcdflags.UnitRecord)
 		}
 	}
 

@@ -47,19 +47,23 @@ func scanProcesses() []Files {
 
 	var all []Files
 	for _, process := range processes {
-		open, err := process.FileDescriptorTargets()
-		if err != nil { // the process has ended, or belongs to another user
-			continue
-		}
-
-		root := filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(process.PID), "root")
-		if f := filesAmong(open, root); f.DB != "" && f.WAL != "" {
-			f.PID = process.PID
+		if f, ok := OpenIn(process); ok {
 			all = append(all, f)
 		}
 	}
-
 	return all
+}
+
+// OpenIn returns the db and the WAL that a process has open. ok is false if the process does not run exactly one member.
+func OpenIn(process procfs.Proc) (f Files, ok bool) {
+	open, err := process.FileDescriptorTargets()
+	if err != nil { // the process has ended, or belongs to another user
+		return Files{}, false
+	}
+
+	f = filesAmong(open, filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(process.PID), "root"))
+	f.PID = process.PID
+	return f, f.DB != "" && f.WAL != ""
 }
 
 // filesAmong picks the db and the WAL directory from the open files of a process. It returns the zero value if the

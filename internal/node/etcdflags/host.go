@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -48,6 +49,10 @@ type Setup struct {
 	subMounts     []string // see [staticpod.Container.SubMounts]
 	containerUser string   // the static pod's runAsUser, or the --user of the unit's container
 	unitImage     string   // the image, if the unit runs etcd in a container
+
+	servers     func() []server // returns the host's running etcds; nil if they cannot be seen
+	pid         int             // the process from which Flags were read, or 0 if they come from files
+	isWitnessed bool            // etcd runs in this unit, or [UnitRecord] names it
 }
 
 // mainName is the usual name of etcd's unit or manifest.
@@ -59,9 +64,20 @@ const Manifest = staticpod.Dir + "/etcd.yaml"
 // OfHost returns the setup of the main etcd on the host whose root directory is root. The main etcd is an installer's
 // etcd, the unit or manifest named "etcd", or else the only other unit that runs etcd. If the choice is ambiguous, the
 // result has Err set and no settings.
-func OfHost(root string) *Setup {
-	host := os.DirFS(root)
-	s := mainOf(host)
+//
+// If a script hides etcd's settings, the result has those of the running process, if any.
+func OfHost(root string) *Setup { return ofHost(os.DirFS(root), serversOf(root)) }
+
+// serversOf returns a function that finds the running etcds at its first call. It returns nil if root is not this host's.
+func serversOf(root string) func() []server {
+	if root != "/" {
+		return nil
+	}
+	return sync.OnceValue(runningServers)
+}
+
+func ofHost(host fs.FS, servers func() []server) *Setup {
+	s := mainOf(host, servers).revealed()
 
 	// An installer's etcd takes precedence, unless the installer uses an external etcd. If the host has another etcd,
 	// the installer's etcd wins only if it has data and the other etcd is not a static pod.
@@ -76,18 +92,19 @@ func OfHost(root string) *Setup {
 }
 
 // mainOf returns the setup of the host's main etcd, ignoring installers.
-func mainOf(host fs.FS) *Setup {
+func mainOf(host fs.FS, servers func() []server) *Setup {
 	usual := setupOf(host, mainName, nil)
+	usual.servers = servers
 	if usual.Image != "" || usual.Path != "" && isEnabled(host, mainName) {
 		return usual
 	}
 
-	others := otherUnits(host)
+	others := usual.otherUnits()
 	switch hasOwnData := usual.DataDir() != "" && exists(host, usual.DataDir()); {
+	case len(others) == 1 && (usual.Path == "" || others[0].revealed().hasReplaced(usual)):
+		return others[0]
 	case len(others) == 0, hasOwnData:
 		return usual
-	case len(others) == 1 && usual.Path == "":
-		return others[0]
 	}
 	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef(
 		"cannot tell which etcd to use: this host has several systemd units for etcd, such as %s", others[0].Path),
@@ -109,25 +126,11 @@ func (s *Setup) IsUnused() bool {
 // All returns the setup of each etcd that has a manifest or a unit on the host.
 func All(root string) []*Setup {
 	host := os.DirFS(root)
-	all := append([]*Setup{setupOf(host, mainName, nil), setupOf(host, Events, nil)}, otherUnits(host)...)
+	usual := setupOf(host, mainName, nil)
+	usual.servers = serversOf(root)
+
+	all := append([]*Setup{usual, setupOf(host, Events, nil)}, usual.otherUnits()...)
 	return slices.DeleteFunc(all, func(s *Setup) bool { return s.Path == "" })
-}
-
-// otherUnits returns the units that run etcd under a name other than "etcd" and "etcd-events".
-func otherUnits(host fs.FS) (found []*Setup) {
-	units := serviceUnits(host)
-	for _, name := range slices.Sorted(maps.Keys(units)) {
-		s := &Setup{Path: units[name], Name: name, host: host}
-		if name == mainName || name == Events || !strings.Contains(s.read(s.Path), "etcd") {
-			continue
-		}
-
-		s.readUnit()
-		if s.startsServer() {
-			found = append(found, s)
-		}
-	}
-	return found
 }
 
 // Reread reads the setup from disk again and returns the result.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -15,6 +16,9 @@ import (
 func (s *Setup) OnHost(name string) string {
 	if name != "" && !path.IsAbs(name) {
 		name = path.Join(s.currentDir(), name)
+	}
+	if s.pid != 0 && path.IsAbs(name) {
+		return mountpoint.Outside(s.pid, name)
 	}
 	if onHost, isMounted := s.volumes.OnHost(name); isMounted {
 		name = onHost

@@ -129,13 +129,8 @@ func (s *Setup) readUnit() {
 	}
 }
 
-// startsServer reports whether the unit's command is the etcd server, rather than a script, a client or a proxy.
-func (s *Setup) startsServer() bool {
-	if len(s.command) == 0 || slices.Contains(s.command, "gateway") || slices.Contains(s.command, "grpc-proxy") {
-		return false
-	}
-	return path.Base(s.command[0]) == "etcd"
-}
+// startsServer reports whether the unit's command is the etcd server itself.
+func (s *Setup) startsServer() bool { return isServer(s.command) }
 
 // plainShell matches a shell that only sets variables before it starts etcd, as in bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd".
 var plainShell = regexp.MustCompile(`^\S*sh -e?c (\w+=\S* )*(exec )?(\S*/)?etcd( -[^$]*)?$`)

@@ -31,6 +31,9 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	if setup.IsManaged() {
 		e.Manager = setup.Installer.Name
 	}
+	if setup.Path != "" {
+		e.Unmanageable = remote.NewFailure(host.CheckManageable(setup))
+	}
 
 	inUse := datadir.InUse(datadir.In(e.DataDir).DB)
 	e.Runs = inUse || program.HasProcess(ctx)

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/payload"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -160,6 +161,10 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 	}
 	s.installer = s.newInstaller(program)
 
+	if err := s.checkUnitDir(); err != nil && (o.step == stepJoin || len(s.namedHosts()) > 0) {
+		return err
+	}
+
 	switch {
 	case o.step == stepJoin:
 		return s.join(ctx)
@@ -176,6 +181,10 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 }
 
 func (s *setup) run(ctx context.Context) error {
+	if s.print != printPolicy {
+		s.warnOfLimits()
+	}
+
 	exists, err := option.HasOwnConfig(s.config)
 	switch {
 	case err != nil:
@@ -304,6 +313,9 @@ func (s *setup) finish(ctx context.Context) error {
 // the same installation has passed it recently.
 func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _ error) {
 	f, err := option.ReadConfig(s.config)
+	if err == nil && os.Geteuid() == 0 {
+		err = host.RecordUnit()
+	}
 	if err == nil && s.wantsService() {
 		err = s.installer.Prepare(ctx, f, option.StoreDirs(f))
 	}

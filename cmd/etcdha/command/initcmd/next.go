@@ -18,7 +18,10 @@ import (
 
 const guardMember = "etcdha member guard"
 
-func needsGuard() bool { return host.NeedsGuard(etcdflags.OfHost("/")) }
+func needsGuard() bool {
+	setup := etcdflags.OfHost("/")
+	return host.NeedsGuard(setup) && host.CheckManageable(setup) == nil
+}
 
 func (s *setup) warnOfGuard() {
 	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"

@@ -13,7 +13,9 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -38,7 +40,38 @@ func (s *setup) newInstaller(program string) *hostservice.Installer {
 
 // wantsService reports whether systemd will run the daemon.
 func (s *setup) wantsService() bool {
+	return s.asksForService() && host.CheckUnitDir() == nil
+}
+
+func (s *setup) asksForService() bool {
 	return s.print == "" && s.config == option.DefaultConfig && hostservice.HasSystemd()
+}
+
+// checkUnitDir returns an error if init would install the service, but the host takes no unit.
+func (s *setup) checkUnitDir() error {
+	err := host.CheckUnitDir()
+	if err == nil || !s.asksForService() {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("cannot install the etcdha service: %v", err),
+		"on that host, run etcdha init without --hosts, and define a unit for this command with the tool that configures the host: "+
+			"etcdha daemon --config %s", s.config)
+}
+
+// warnOfLimits says what etcdha cannot do on this host.
+func (s *setup) warnOfLimits() {
+	if err := s.checkUnitDir(); err != nil {
+		console.PrintWarning(s.out, "service", err.Error()+"; run the daemon from a unit that the host's own tool defines")
+	}
+
+	setup := etcdflags.OfHost("/")
+	if setup.Path == "" && setup.Err == nil || setup.IsManaged() {
+		return
+	}
+	if err := host.CheckManageable(setup); err != nil {
+		console.PrintWarning(s.out, "host", err.Error()+"; backups work, but restores and changes of members are done by hand: "+
+			"docs/hosts.md#where-etcdha-cannot-manage-etcd")
+	}
 }
 
 // previewTakeover returns an error if the store directory cannot be handed over to the service's user. It changes
@@ -72,6 +105,7 @@ func (s *setup) join(ctx context.Context) error {
 	}
 
 	s.isQuiet = in.IsQuiet
+	s.warnOfLimits()
 	s.printUnfinished(ctx, new(config.File))
 	return s.installer.Join(ctx, in, filepath.Join(filepath.Dir(name), "etc"), func() error {
 		_, _, err := s.proveHost(ctx)

@@ -26,6 +26,9 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	}
 
 	setup, err := host.SetupFor(o.step.cluster.Etcd.Endpoints())
+	if err == nil && o.start.render == "" {
+		err = host.CheckManageable(setup)
+	}
 	switch {
 	case err != nil && (o.start.render == "" || o.dataDir == ""):
 		return nil, err

@@ -60,6 +60,11 @@ func ExplainOutage(ctx context.Context, config etcdclient.Config, err error) err
 		return err
 	}
 
+	// The default endpoint is only a guess if neither a file nor a trusted process shows this host's etcd.
+	if setup.Path == "" && !setup.IsManaged() && slices.Equal(config.Endpoints, []string{host.DefaultEndpoint}) {
+		return fail.ReplaceHint(err, "if etcd listens at another address, pass its client URL with --endpoints\n%s", fail.Hint(err))
+	}
+
 	// If an endpoint answers, the connection that failed was to another server.
 	dir := host.EmptiedDataDir(setup)
 	if dir == "" || slices.ContainsFunc(config.Endpoints, func(url string) bool { return config.Answers(ctx, url) == nil }) {

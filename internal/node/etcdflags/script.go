@@ -1,0 +1,91 @@
+package etcdflags
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+// ShowsEtcd reports whether a unit's name or files show that it runs etcd. Any other unit is known only from its process, or from
+// [UnitRecord].
+func (s *Setup) ShowsEtcd() bool {
+	if s.Name == mainName || s.startsServer() {
+		return true
+	}
+
+	isJob := s.Unit == nil || s.Unit.Setting("Type") == "oneshot"
+	return !isJob && scriptStartsServer(s.script())
+}
+
+// script returns the text that a shell runs for the unit: the argument of sh -c, or the content of a wrapper script.
+func (s *Setup) script() string {
+	command := s.command
+	if len(command) > 1 && isShell(command[0]) {
+		if scriptOption.MatchString(command[1]) {
+			return strings.Join(command[2:], " ")
+		}
+		command = command[1:]
+	}
+
+	if len(command) == 0 || s.InContainer() || !textfile.IsScript(s.host, command[0]) {
+		return ""
+	}
+	file, _ := systemdunit.Host{FS: s.host}.Read(command[0]) // an unreadable script shows nothing
+	return file.Text
+}
+
+func isShell(program string) bool {
+	return slices.Contains([]string{"sh", "bash", "dash", "ash", "ksh", "zsh", "busybox"}, path.Base(program))
+}
+
+// scriptStartsServer reports whether a shell script runs the etcd server in the foreground.
+func scriptStartsServer(script string) (starts bool) {
+	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
+	if err != nil {
+		return false
+	}
+
+	syntax.Walk(file, func(node syntax.Node) bool {
+		switch node := node.(type) {
+		case *syntax.Stmt:
+			return !node.Background // a job may start a temporary etcd, as for the test of a backup
+		case *syntax.CallExpr:
+			starts = starts || isServer(wordsOf(script, node))
+			return false
+		}
+		return true
+	})
+	return starts
+}
+
+// wordsOf returns the program and the arguments of a command in a script, without quotes and without a leading exec.
+func wordsOf(script string, call *syntax.CallExpr) (words []string) {
+	for _, arg := range call.Args {
+		word := strings.Trim(script[arg.Pos().Offset():arg.End().Offset()], `"'`)
+		if word != "exec" || len(words) > 0 {
+			words = append(words, word)
+		}
+	}
+	return words
+}
+
+// isServer reports whether a command line is that of the etcd server, rather than of a script, a client or a proxy.
+func isServer(command []string) bool {
+	servesNothing := func(word string) bool { return word == "gateway" || word == "grpc-proxy" || word == "--version" }
+	return len(command) > 0 && path.Base(command[0]) == "etcd" && !slices.ContainsFunc(command, servesNothing)
+}
+
+// hidesSettings reports whether a unit starts a script, and gives it none of the settings that describe a member.
+func (s *Setup) hidesSettings() bool {
+	if s.Unit == nil || s.Unknown != nil || s.InContainer() {
+		return false
+	}
+
+	isSet := func(name string) bool { return s.Value(name) != "" }
+	return !s.showsCommandLine() && !slices.ContainsFunc([]string{"name", "data-dir", "config-file", initialCluster}, isSet)
+}

@@ -1,0 +1,105 @@
+package host
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+// CheckManageable returns a [fail.ErrUnsafe] if etcdha cannot stop, start and configure an etcd of this host. Its hint shows the way
+// by hand. For a host without etcd, it checks that etcdha can install a unit or a manifest.
+//
+// Call it before the plan of any command that changes etcd. Do not call it in the daemon, whose sandbox makes all files read-only.
+func CheckManageable(setup *etcdflags.Setup) error {
+	if setup.Err != nil {
+		return setup.Err
+	}
+	if reason := whyUnmanageable(setup, isReadOnly); reason != nil {
+		return unmanageable(setup, reason)
+	}
+	return nil
+}
+
+func whyUnmanageable(setup *etcdflags.Setup, isReadOnly func(name string) bool) error {
+	if err := setup.CheckEditable(); err != nil {
+		return err
+	}
+
+	dir := UnitDir
+	_, noManifests := os.Stat(staticpod.Dir)
+	if setup.Image != "" || setup.Path == "" && noManifests == nil {
+		dir = staticpod.Dir
+	}
+
+	for _, name := range append([]string{dir}, setup.EditedFiles()...) {
+		if isReadOnly(name) {
+			return errReadOnly(name)
+		}
+	}
+	return nil
+}
+
+// checkCanDisable returns an error if etcdha cannot disable and enable the unit of an etcd. That needs none of etcd's settings.
+func checkCanDisable(setup *etcdflags.Setup) error {
+	if reason := cmp.Or(setup.CheckInstalled(), CheckUnitDir()); reason != nil {
+		return unmanageable(setup, reason)
+	}
+	return nil
+}
+
+// CheckUnitDir returns an error if no program can install, enable or disable a unit on this host.
+func CheckUnitDir() error {
+	if isReadOnly(UnitDir) {
+		return errReadOnly(UnitDir)
+	}
+	return nil
+}
+
+func isReadOnly(name string) bool { return errors.Is(unix.Access(name, unix.W_OK), unix.EROFS) }
+
+func errReadOnly(name string) error { return fmt.Errorf("%s is on a read-only file system", name) }
+
+func unmanageable(setup *etcdflags.Setup, reason error) error {
+	err := fail.Unsafef("etcdha cannot manage etcd on this host: %v", reason)
+	const page = "see docs/hosts.md#where-etcdha-cannot-manage-etcd"
+	if setup.Unit == nil {
+		return fail.WithHint(err, "set up, stop and start etcd with the tool that configures this host; %s", page)
+	}
+
+	return fail.WithHint(err, "to change a setting, edit it where it is defined, and run on one host at a time: systemctl restart %s\n"+
+		"to add, replace or remove a member, omit --ssh, and start or stop etcd yourself\n"+
+		"to restore, stop etcd on every host, move its data away, and run: etcdha restore now --data-dir %s\n%s",
+		setup.Name, text.Quote(cmp.Or(setup.DataDir(), "DIR")), page)
+}
+
+// RecordUnit writes the name of the main etcd's unit to [etcdflags.UnitRecord], so that the unit is still found when etcd does not
+// run. It removes a record that is no longer needed.
+func RecordUnit() error {
+	setup := etcdflags.OfHost("/")
+	old, err := textfile.Read(etcdflags.UnitRecord)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	switch record := setup.Record(); {
+	case setup.Err != nil, record == string(old):
+		return nil
+	case record == "":
+		return os.Remove(etcdflags.UnitRecord)
+	default:
+		if err := WriteFile(etcdflags.UnitRecord, record); err != nil {
+			return err
+		}
+		return os.Chmod(etcdflags.UnitRecord, 0o644) // the daemon reads it, too
+	}
+}
