@@ -91,17 +91,21 @@ func (s *file) open() (openFile, error) {
 // size returns the size of the unpacked snapshot in bytes. It must unpack a packed file to learn the size. This also
 // detects an incomplete file before anything is written.
 func (s *file) size(ctx context.Context) (int64, error) {
-	if s.packed {
-		var size int64
-		err := s.write(ctx, io.Discard, 0, func(done, _ int64) { size = done })
-		return size, s.withCopyHint(err)
-	}
-
 	f, err := s.open()
 	if err != nil {
 		return 0, err
 	}
 	defer f.close()
+
+	if err := s.checkLineEnds(f); err != nil {
+		return 0, err
+	}
+
+	if s.packed {
+		var size int64
+		err := s.write(ctx, io.Discard, 0, func(done, _ int64) { size = done })
+		return size, s.withCopyHint(err)
+	}
 
 	_, err = dbfile.Open(f.content, f.size) // fails early for a truncated file, or a file that is not a db
 	if errors.Is(err, dbfile.ErrCorrupt) {
@@ -110,8 +114,16 @@ func (s *file) size(ctx context.Context) (int64, error) {
 	return f.size, err
 }
 
+// checkLineEnds returns an error if a terminal has changed the file.
+func (s *file) checkLineEnds(f openFile) error {
+	if s.download != nil {
+		return s.withCopyHint(foreign.CheckLineEnds(f.content, f.size, "FILE"))
+	}
+	return foreign.CheckLineEnds(f.content, f.size, s.name)
+}
+
 // withCopyHint extends the hint of err if the snapshot is an object in a bucket. The existing hint tells the user to unpack
-// the file manually, so withCopyHint puts the command that downloads the object in front of it.
+// or repair the file, so withCopyHint puts the command that downloads the object in front of it.
 func (s *file) withCopyHint(err error) error {
 	hasAdvice := errors.Is(err, fail.ErrVerification) && fail.Hint(err) != ""
 	if s.download == nil || !hasAdvice {
@@ -144,7 +156,21 @@ func (s *file) verify(ctx context.Context, spoolDir string, now func() time.Time
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkLineEnds(f); err != nil {
+		_ = f.close() // the file was only read
+		return s.failed(err)
+	}
 	return verifyUnpacked(ctx, f.content, f.size, f.close, now)
+}
+
+// failed turns a verification error into a failed check of the stored bytes. It returns any other error.
+func (s *file) failed(err error) (*Opened, error) {
+	if !errors.Is(err, fail.ErrVerification) {
+		return nil, fmt.Errorf("verify %s: %w", s.name, err)
+	}
+
+	check := snapshot.Check{Name: snapshot.RungStored, Verdict: snapshot.Mismatch, Detail: err.Error(), Hint: fail.Hint(err)}
+	return &Opened{Verification: &snapshot.Verification{Checks: snapshot.Checks{check}}}, nil
 }
 
 // verifyUnpacked verifies an unpacked snapshot. It calls closeFile if it returns an error. Otherwise [Opened.Close] calls
@@ -161,20 +187,14 @@ func verifyUnpacked(ctx context.Context, r io.ReaderAt, size int64, closeFile fu
 func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() time.Time) (*Opened, error) {
 	start := now()
 	size, err := s.size(ctx)
+	if err != nil {
+		return s.failed(err)
+	}
 	check := snapshot.Check{
 		Name:    snapshot.RungStored,
 		Verdict: snapshot.Match,
 		Detail:  fmt.Sprintf("unpacked to %d bytes", size),
 		Seconds: now().Sub(start).Seconds(),
-	}
-	if errors.Is(err, fail.ErrVerification) {
-		check.Verdict = snapshot.Mismatch
-		check.Detail = err.Error()
-		check.Hint = fail.Hint(err)
-		return &Opened{Verification: &snapshot.Verification{Checks: snapshot.Checks{check}}}, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("verify %s: %w", s.name, err)
 	}
 
 	spool, err := snapshot.NewSpoolFor(ctx, spoolDir, size)

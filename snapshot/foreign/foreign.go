@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"filippo.io/age/armor"
 	"github.com/klauspost/compress/zstd"
@@ -230,7 +231,7 @@ func (u *unpacker) unpackTar(r io.Reader) error {
 		}
 
 		switch {
-		case header.Size > maxUnpacked:
+		case header.Size > maxUnpacked && !isSparse(header):
 			return errTooMuch
 		case header.FileInfo().Mode().IsRegular():
 			if err := a.add(header.Name, files); err != nil {
@@ -245,6 +246,16 @@ func (u *unpacker) unpackTar(r io.Reader) error {
 	}
 
 	return a.end()
+}
+
+// isSparse reports whether a file in a tar archive has holes. They count toward its size, but cost nothing when the file is skipped.
+func isSparse(header *tar.Header) bool {
+	for key := range header.PAXRecords {
+		if strings.HasPrefix(key, "GNU.sparse.") {
+			return true
+		}
+	}
+	return header.Typeflag == tar.TypeGNUSparse
 }
 
 func (u *unpacker) unpackZip(size int64) error {
