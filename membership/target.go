@@ -42,8 +42,8 @@ type TargetMember struct {
 //	  learner: false   # optional
 //	  ssh: admin@m1    # optional: for etcdha recover and --ssh
 //
-// It returns an error for unknown fields, a second YAML document, duplicate names or URLs, and a target without a voter.
-// It also refuses more than one learner, because etcd allows only one.
+// It returns an error for unknown fields, keys without a value, a second YAML document, duplicate names or URLs, and a target
+// without a voter. It also refuses more than one learner, because etcd allows only one.
 func ParseTarget(data []byte) (Target, error) {
 	var t Target
 	data, err := targetDocument(data)
@@ -66,7 +66,7 @@ func ParseTarget(data []byte) (Target, error) {
 
 // targetDocument returns the only YAML document in data that is not empty, with its text values in quotes.
 func targetDocument(data []byte) ([]byte, error) {
-	if err := textfile.CheckYAMLSize(data); err != nil {
+	if err := textfile.CheckYAML(data); err != nil {
 		return nil, err
 	}
 
@@ -81,6 +81,9 @@ func targetDocument(data []byte) ([]byte, error) {
 		var content any
 		if err == nil {
 			err = checkKeys(document)
+		}
+		if err == nil {
+			err = checkValues(document)
 		}
 		if err == nil {
 			err = document.Decode(&content)
@@ -107,10 +110,7 @@ func targetDocument(data []byte) ([]byte, error) {
 func quoteText(n *yamlnode.Node) {
 	for i, child := range n.Content {
 		isValue := n.Kind == yamlnode.MappingNode && i%2 == 1 && child.Kind == yamlnode.ScalarNode
-		switch {
-		case isValue && child.ShortTag() == "!!null":
-			child.Value = "null" // between braces, an empty value would be written as ''
-		case isValue && !strings.EqualFold(n.Content[i-1].Value, "learner"):
+		if isValue && !strings.EqualFold(n.Content[i-1].Value, "learner") {
 			child.Tag = "!!str"
 			child.Style = yamlnode.DoubleQuotedStyle
 		}
@@ -131,6 +131,26 @@ func checkKeys(n *yamlnode.Node) error {
 		}
 
 		if err := checkKeys(child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkValues refuses a key or a list item without a value, which a template leaves if a variable is not set. The parser would
+// ignore it, and an empty "learner:" would make a voter.
+func checkValues(n *yamlnode.Node) error {
+	for i, child := range n.Content {
+		switch {
+		case child.ShortTag() != "!!null":
+		case n.Kind == yamlnode.SequenceNode:
+			return fail.WithHint(fmt.Errorf("line %d: a list item has no value", child.Line), "set a value, or remove the item")
+		case n.Kind == yamlnode.MappingNode && i%2 == 1:
+			key := n.Content[i-1]
+			return fail.WithHint(fmt.Errorf("line %d: %s has no value", key.Line, key.Value), "set a value, or remove the key")
+		}
+
+		if err := checkValues(child); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -45,7 +46,7 @@ func TestInvalidTargetsAreRefused(t *testing.T) {
 	const m1 = "- {name: m1, peerURLs: [https://h1:2380]}\n"
 	for _, c := range []struct{ text, want string }{
 		{"", "target: no voter"},
-		{"members:\n", "target: no voter"},
+		{"members:\n", "read target: line 1: members has no value"},
 		{"members:\n" + m1 + m1, "target: two members are named m1"},
 		{"members:\n" + m1 + "- {name: m2, peerURLs: [https://h2:2380, https://h1:2380]}",
 			"target: peer URL https://h1:2380 of member m2 is also used by m1"},
@@ -107,10 +108,9 @@ func FuzzParseTarget(f *testing.F) {
 // A file is read as it is written, wherever its document stands, and whatever its names look like.
 func TestTargetAcceptsCommonYAMLStyles(t *testing.T) {
 	for _, name := range []string{"04", "0x1f", "1e3", "1.10", "no", "on", "2027-01-04", "1_000"} {
-		list := "members:\n- {name: " + name + ", peerUrls: [https://h1:2380], zone: " + name + ", learner: no, ssh: }\n"
+		list := "members:\n- {name: " + name + ", peerUrls: [https://h1:2380], zone: " + name + ", learner: no}\n"
 		for _, text := range []string{
-			list, strings.Replace(list, "learner: no", "learner: ", 1),
-			"---\n" + list + "---\n", "# members\n---\n---\n" + list + "...\n", list + "---\n# end\n",
+			list, "---\n" + list + "---\n", "# members\n---\n---\n" + list + "...\n", list + "---\n# end\n",
 		} {
 			got, err := membership.ParseTarget([]byte(text))
 			want := []membership.TargetMember{{Name: name, PeerURLs: []string{"https://h1:2380"}, Zone: name}}
@@ -119,6 +119,20 @@ func TestTargetAcceptsCommonYAMLStyles(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestEveryKeyOfATargetNeedsAValue(t *testing.T) {
+	for field := range reflect.TypeFor[membership.TargetMember]().Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		for _, form := range []string{"- %s:\n", "- %s: null\n", "- %s: ~\n", "- {%s: }\n", "- {%s}\n", "- %s: # unset\n"} {
+			_, err := membership.ParseTarget(fmt.Appendf([]byte("members:\n"), form, key))
+			expect.ErrorIs(t, err, fail.ErrUsage)
+			expect.Contains(t, err, "line 2: "+key+" has no value")
+		}
+	}
+
+	_, err := membership.ParseTarget([]byte("members:\n- name: m1\n  peerURLs:\n  - https://h1:2380\n  -\n"))
+	expect.Contains(t, err, "line 5: a list item has no value")
 }
 
 func TestAHugeTargetIsRefusedUnread(t *testing.T) {

@@ -1,13 +1,17 @@
 package config
 
 import (
-	"net/url"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
@@ -128,6 +132,14 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 	own, given := r.sections(e, new(Cluster).shape())
 	shared := r.below(from, defaultsShape, defaults())
 
+	// Each cluster gets a copy of the defaults, as it would from an alias.
+	if e, ok := from.entry(defaultsShape); ok {
+		if err := textfile.CheckYAMLNodes(slices.Repeat([]*yaml.Node{e.node}, len(own))...); err != nil {
+			r.fail(e.line, "with the defaults repeated for each cluster, "+err.Error(), tooLargeFix)
+			return nil, given
+		}
+	}
+
 	seen := make(seenNames)
 	var all []Cluster
 	for i, m := range own {
@@ -204,16 +216,16 @@ func (r *reader) checkEndpoint(v value, insecure bool) {
 		return
 	}
 
-	u, err := url.Parse(v.text)
+	e, err := etcdclient.ParseEndpoint(v.text)
 	switch {
-	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.Port() == "":
-		r.reject(v, "must be the client URL of a member", "write https://HOST:PORT, as in https://10.0.0.11:2379")
-	case u.User != nil:
+	case errors.Is(err, etcdclient.ErrEndpointPassword):
 		r.reject(v, "the URL must not contain a password", "set auth.user and auth.passwordFile")
-	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		r.reject(v, "the URL must have only a host and a port", "write https://HOST:PORT, as in https://10.0.0.11:2379")
-	case u.Scheme == "http" && !insecure:
-		r.reject(v, "http:// is not encrypted", "use https://, or set tls.insecureTransport: true")
+	case err != nil || !e.IsComplete():
+		r.reject(v, "must be the client URL of a member", etcdclient.EndpointHint)
+	case !strings.EqualFold(strings.TrimRight(v.text, "/"), e.String()):
+		r.reject(v, "the URL must have only a host and a port", etcdclient.EndpointHint)
+	case !e.RequiresTLS() && !insecure:
+		r.reject(v, e.Scheme+":// is not encrypted", "use "+e.Scheme+"s://, or set tls.insecureTransport: true")
 	}
 }
 

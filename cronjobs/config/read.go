@@ -15,9 +15,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/etcdha/etcdha/cronjobs/internal/yaml3"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/internal/yaml3"
 )
 
 // Kind is the type of thing that a [Reference] points to.
@@ -131,6 +131,8 @@ func read(path string, data []byte, o Options) (*File, error) {
 	return readPart(path, data, o, nil)
 }
 
+const tooLargeFix = "check the name of the file, or divide the clusters among several daemons"
+
 // readPart reads the part of the configuration that s selects. If s is nil, it reads the whole configuration.
 func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 	r := &reader{
@@ -138,8 +140,8 @@ func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 		contents: make(map[string]content), schedules: make(map[scheduleKey]parsed),
 	}
 
-	if err := textfile.CheckYAMLSize(data); err != nil {
-		r.fail(0, err.Error(), "check the name of the file, or divide the clusters among several daemons")
+	if err := textfile.CheckYAML(data); err != nil {
+		r.fail(0, err.Error(), tooLargeFix)
 		return nil, r.errors
 	}
 

@@ -308,6 +308,25 @@ func TestAHugeFileIsRefusedUnread(t *testing.T) {
 	expect.Contains(t, err, "larger than 2 MiB")
 }
 
+func TestDefaultsCountForEachCluster(t *testing.T) {
+	text := "defaults: {stores: [" + strings.Repeat("a, ", 1000) + "]}\nclusters:\n" + strings.Repeat("- name: a\n", 1000)
+	_, err := config.ReadData("file.yaml", []byte(text), world)
+	expect.Contains(t, err, "file.yaml:1: with the defaults repeated for each cluster, the file has more than 100000 values")
+}
+
+func TestAUnixSocketIsAnEndpoint(t *testing.T) {
+	for settings, want := range map[string]string{
+		`endpoints: ["unix:///run/etcd.sock"], tls: {insecureTransport: true}`:   "<nil>",
+		`endpoints: ["unixs:///run/etcd.sock"], local: "unixs:///run/etcd.sock"`: "<nil>",
+		`endpoints: ["unix:///run/etcd.sock"]`:                                   "unix:// is not encrypted",
+		`endpoints: ["unixs://etcd.sock"]`:                                       "or unix:///PATH",
+	} {
+		text := "stores: {a: {url: /a}}\nclusters: [{name: a, stores: [a], jobs: {snapshot: {schedule: '@hourly'}}, " + settings + "}]"
+		_, err := config.ReadData("file.yaml", []byte(text), world)
+		expect.Contains(t, fmt.Sprint(err), want)
+	}
+}
+
 // Without options, variables and files are read from the process and its file system.
 func TestVariablesAndFilesOfTheProcess(t *testing.T) {
 	dir := t.TempDir()

@@ -2,38 +2,33 @@ package installation
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // The configuration is edited as a YAML node tree, so that its comments and key order are preserved.
 
-// maxNodes limits the size of a document after its YAML aliases are expanded. It guards against recursive aliases and
-// exponential growth.
-const maxNodes = 1 << 18
-
 func parse(content []byte) (*Installation, error) {
+	if err := textfile.CheckYAML(content); err != nil {
+		return nil, fmt.Errorf("the configuration is too large: %w", err)
+	}
+
 	var document yaml.Node
 	// The YAML error is dropped, because it could quote a secret.
 	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 {
 		return nil, errors.New("the configuration is not valid YAML")
 	}
-
-	remaining := maxNodes
-	in := &Installation{document: withoutAliases(&document, &remaining)}
-	if remaining < 0 {
-		return nil, errors.New("the configuration is too large")
-	}
-	return in, nil
+	return &Installation{document: withoutAliases(&document)}, nil
 }
 
-// withoutAliases returns a deep copy of n with all YAML aliases expanded. It decrements *remaining for each child node,
-// and stops copying when the count becomes negative.
-func withoutAliases(n *yaml.Node, remaining *int) *yaml.Node {
+// withoutAliases returns a deep copy of n with all YAML aliases expanded. The document must have passed [textfile.CheckYAML].
+func withoutAliases(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
@@ -43,11 +38,7 @@ func withoutAliases(n *yaml.Node, remaining *int) *yaml.Node {
 	copied.Content = nil
 
 	for _, child := range n.Content {
-		*remaining--
-		if *remaining < 0 {
-			break
-		}
-		copied.Content = append(copied.Content, withoutAliases(child, remaining))
+		copied.Content = append(copied.Content, withoutAliases(child))
 	}
 	return &copied
 }

@@ -14,9 +14,9 @@ import (
 	yamlv4 "go.yaml.in/yaml/v4"
 	"sigs.k8s.io/yaml"
 
-	"github.com/etcdha/etcdha/cronjobs/internal/yaml3"
 	"github.com/etcdha/etcdha/deploy/helm"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/yaml3"
 )
 
 // chart is the Helm chart with its values.

@@ -53,6 +53,22 @@ clusters:
 	}
 }
 
+func TestTheDirectoryOfAUnixSocketIsMounted(t *testing.T) {
+	file, text := written(t, `stores: {s3: {url: s3://backups/etcd?region=eu-central-1}}
+clusters:
+- {name: c, endpoints: ["unixs:///run/etcd/client.sock"], stores: [s3], jobs: {snapshot: {schedule: "@hourly"}}}
+`)
+	for _, render := range []func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error){manifest.Daemon, manifest.CronJobs} {
+		m, err := render(file, text, manifest.Options{Image: image})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := at(pods(objects(t, m))[0], "volumes", 2, "hostPath", "path"); got != "/run/etcd" {
+			t.Errorf("the pod mounts %v, want /run/etcd", got)
+		}
+	}
+}
+
 func TestMountsAndRightsForInstallers(t *testing.T) {
 	const base = `stores: {s3: {url: s3://backups/etcd?region=eu-central-1}}
 clusters:

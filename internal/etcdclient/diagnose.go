@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -91,7 +90,7 @@ func (c Config) alert(ctx context.Context, endpoint string) error {
 	defer cancel()
 
 	config.NextProtos = []string{"h2"}
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{}, Config: config}).DialContext(ctx, "tcp", hostOf(endpoint))
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{}, Config: config}).DialContext(ctx, networkOf(endpoint), hostOf(endpoint))
 	if err == nil {
 		defer conn.Close()
 		if deadline, ok := ctx.Deadline(); ok {
@@ -104,12 +103,4 @@ func (c Config) alert(ctx context.Context, endpoint string) error {
 		return err
 	}
 	return nil
-}
-
-// hostOf returns the host and port of an endpoint, which may be a URL.
-func hostOf(endpoint string) string {
-	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
-		return u.Host
-	}
-	return endpoint
 }

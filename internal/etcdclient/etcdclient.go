@@ -195,16 +195,23 @@ func KubeadmCertificates(pki string) []string {
 	}
 }
 
+// KubeadmDefaults returns the connection options for the stacked etcd of a kubeadm control-plane node. It reads no file.
+func KubeadmDefaults(pki string) Config { return kubeadmConfig(pki, KubeadmCertificates(pki)[0]) }
+
+func kubeadmConfig(pki, cert string) Config {
+	return Config{
+		Endpoints: []string{kubeadmEndpoint},
+		CACert:    filepath.Join(pki, "etcd", "ca.crt"),
+		Cert:      cert,
+		Key:       strings.TrimSuffix(cert, ".crt") + ".key",
+	}
+}
+
 // Kubeadm returns the connection options for the local member of a kubeadm control-plane node. It returns false if the PKI
 // directory has no readable set of etcd certificates.
 func Kubeadm(pki string) (c Config, ok bool) {
-	c = Config{
-		Endpoints: []string{kubeadmEndpoint},
-		CACert:    filepath.Join(pki, "etcd", "ca.crt"),
-	}
 	for _, cert := range KubeadmCertificates(pki) {
-		c.Cert = cert
-		c.Key = strings.TrimSuffix(cert, ".crt") + ".key"
+		c = kubeadmConfig(pki, cert)
 		if readable(c.CACert) && readable(c.Cert) && readable(c.Key) {
 			return c, true
 		}

@@ -68,6 +68,8 @@ func LoopbackNameHint(name string) string {
 // explanations map substrings of transport errors to a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
+	{"connect: no such file or directory", "the socket does not exist",
+		"is etcd running and listening there? etcdha's service does not see a socket below /tmp, /var/tmp, /home or /root"},
 	{noSuchHost, noSuchHost, "check the host name in the endpoint"},
 	{"dial tcp: lookup ", notResolved, "check the host name in the endpoint, and whether the DNS server answers"},
 	{"no route to host", "no route to host", hostDownHint},
@@ -131,6 +133,11 @@ func Explain(endpoint string, err error) error {
 	if match := refusedOnLoopback.FindStringSubmatch(text); match != nil && len(Hosts(endpoint)) > 0 && !OnLoopback(endpoint) {
 		return fail.WithHint(&endpointError{endpoint, "connection refused at " + match[1], err},
 			"if etcd is down, start it. If it runs: %s", LoopbackNameHint(Hosts(endpoint)[0]))
+	}
+
+	if IsSocket(endpoint) && strings.Contains(text, "connect: permission denied") {
+		return fail.WithHint(&endpointError{endpoint, "this user may not write to the socket", err},
+			"set UMask=0007 in etcd's unit, restart etcd, and add this user to etcd's group")
 	}
 
 	for _, e := range explanations {

@@ -23,8 +23,10 @@ func IsLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// OnLoopback reports whether an endpoint is a loopback URL, which only the local host can reach.
-func OnLoopback(endpoint string) bool { return slices.ContainsFunc(Hosts(endpoint), IsLoopback) }
+// OnLoopback reports whether an endpoint is a loopback URL or a Unix socket, which only the local host can reach.
+func OnLoopback(endpoint string) bool {
+	return IsSocket(endpoint) || slices.ContainsFunc(Hosts(endpoint), IsLoopback)
+}
 
 // Identifying returns the URLs of a and b that identify a machine. A clone keeps the host name, so only the URLs with IP
 // addresses count if both lists have some.

@@ -3,7 +3,9 @@ package etcdclient
 import (
 	"bufio"
 	"context"
+	"net"
 	"net/http"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -20,21 +22,31 @@ func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response,
 		return nil, err
 	}
 
-	switch {
-	case strings.Contains(endpoint, "://"):
-	case tlsConfig != nil:
-		endpoint = "https://" + endpoint
-	default:
-		endpoint = "http://" + endpoint
-	}
-
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(endpoint, "/")+path, nil)
+	e, err := ParseEndpoint(c.URL(endpoint))
 	if err != nil {
 		return nil, err
 	}
 
 	// The TLS handshake needs its own timeout, because it continues after the request's context has ended.
 	transport := &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true, TLSHandshakeTimeout: time.Second}
+	if e.IsSocket() {
+		socket := e.Address
+		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}
+
+		// As for etcd's client, the name of the socket stands for the host.
+		e = Endpoint{Scheme: "http", Address: filepath.Base(socket)}
+		if tlsConfig != nil {
+			e.Scheme = "https"
+		}
+	}
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.String()+path, nil)
+	if err != nil {
+		return nil, err
+	}
+
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -32,7 +31,7 @@ var errProxyNoAnswer = errors.New("does not answer")
 
 // proxyFor returns the proxy that gRPC would use for an endpoint, or nil.
 func proxyFor(endpoint string) *url.URL {
-	if strings.HasPrefix(endpoint, "unix:") || strings.HasPrefix(endpoint, "unixs:") {
+	if IsSocket(endpoint) {
 		return nil
 	}
 	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: hostOf(endpoint)}}) // fails only for http

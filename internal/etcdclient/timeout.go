@@ -102,7 +102,7 @@ func (c Config) investigate(ctx context.Context, endpoint string, err error) err
 		tlsConfig = nil
 	}
 
-	conn, dialErr := (&net.Dialer{Timeout: reachabilityTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
+	conn, dialErr := (&net.Dialer{Timeout: reachabilityTimeout}).DialContext(ctx, networkOf(endpoint), hostOf(endpoint))
 	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
 		return withReason(endpoint, err, noConnection,
 			"check the address, whether the host is up, and the proxy "+proxy.Host+" set in HTTPS_PROXY")

@@ -13,7 +13,7 @@ import (
 // certificate again, as in etcdctl, so a renewed certificate takes effect. An error is a [fail.ErrUsage] that names the
 // file.
 func (c Config) TLS() (*tls.Config, error) {
-	if c.CACert == "" && c.Cert == "" && c.ServerName == "" && c.InsecureTransport && !c.InsecureSkipVerify {
+	if !c.usesTLS() {
 		return nil, nil
 	}
 
@@ -41,6 +41,12 @@ func (c Config) TLS() (*tls.Config, error) {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.keyPair() }
 	}
 	return config, nil
+}
+
+// usesTLS reports whether a connection uses TLS if the scheme of its endpoint leaves that open.
+func (c Config) usesTLS() bool {
+	hasSettings := c.CACert != "" || c.Cert != "" || c.ServerName != ""
+	return hasSettings || c.InsecureSkipVerify || !c.InsecureTransport
 }
 
 // keyPair reads the client certificate and its key.

@@ -16,18 +16,6 @@ const MaxSize = 16 << 20
 
 var errTooLarge = fail.WithHint(fmt.Errorf("larger than %d MiB, the limit for a text file", MaxSize>>20), "check the name of the file")
 
-// MaxYAML is the maximum size in bytes of a YAML file that a user writes. Its parsed form can need 200 times as much memory. A
-// configuration of this size has room for thousands of clusters.
-const MaxYAML = 2 << 20
-
-// CheckYAMLSize returns an error if a YAML text is larger than [MaxYAML].
-func CheckYAMLSize(data []byte) error {
-	if len(data) > MaxYAML {
-		return fmt.Errorf("the file is larger than %d MiB, the limit for YAML", MaxYAML>>20)
-	}
-	return nil
-}
-
 // Read is [os.ReadFile] with the limit of [MaxSize]. It does not decode the text.
 func Read(name string) ([]byte, error) {
 	f, err := os.Open(name)

@@ -163,7 +163,9 @@ func clientURL(setup *etcdflags.Setup) string {
 
 // ownURL converts etcd's listen URLs to one URL that a client on the same host can dial.
 func ownURL(listening []string) string {
-	own := listening[max(0, slices.IndexFunc(listening, etcdclient.OnLoopback))]
+	// A socket is not preferred, because its mode may keep other users out.
+	isLoopbackPort := func(url string) bool { return etcdclient.OnLoopback(url) && !etcdclient.IsSocket(url) }
+	own := listening[max(0, slices.IndexFunc(listening, isLoopbackPort))]
 	return strings.NewReplacer("//0.0.0.0:", "//127.0.0.1:", "//[::]:", "//[::1]:").Replace(own)
 }
 

@@ -43,6 +43,10 @@ func ReadEncryptionConfig(file string) (*Decrypter, error) {
 }
 
 func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
+	if err := textfile.CheckYAML(content); err != nil {
+		return nil, fail.Usagef("%s: %w", file, err)
+	}
+
 	var config encryptionConfiguration
 	if err := yaml.Unmarshal(content, &config); err != nil {
 		return nil, fail.Usagef("%s is not an EncryptionConfiguration: %s", file, causeOf(err, content))

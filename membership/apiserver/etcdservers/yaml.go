@@ -12,12 +12,17 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 const bom = "\ufeff"
 
 // readYAML reads a static pod manifest or a kubeadm configuration.
 func readYAML(_ systemdunit.Host, src *source) (*File, error) {
+	if err := textfile.CheckYAML([]byte(src.data)); err != nil {
+		return nil, src.refuse(0, "cannot be read: "+err.Error(), "check the name of the file")
+	}
+
 	docs, err := parseYAML(src.data)
 	if err != nil {
 		return nil, src.refuse(0, err.Error(), "repair the file first")

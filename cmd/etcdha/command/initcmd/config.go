@@ -267,7 +267,7 @@ func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
 // setConnection stores etcd's connection settings as the configuration needs them: with URL schemes and absolute paths.
 func (set *settings) setConnection(etcd etcdclient.Config) {
 	for i, endpoint := range etcd.Endpoints {
-		etcd.Endpoints[i] = withScheme(etcd, endpoint)
+		etcd.Endpoints[i] = etcd.URL(endpoint)
 	}
 	for _, name := range []*string{&etcd.CACert, &etcd.Cert, &etcd.Key} {
 		if abs, err := filepath.Abs(*name); err == nil && *name != "" {
@@ -280,17 +280,6 @@ func (set *settings) setConnection(etcd etcdclient.Config) {
 	}
 	set.Etcd = etcd
 	set.Plain = slices.ContainsFunc(etcd.Endpoints, host.IsNotHTTPS)
-}
-
-// withScheme returns an endpoint as a URL. If the endpoint has no scheme, the TLS settings decide between http and https.
-func withScheme(etcd etcdclient.Config, endpoint string) string {
-	switch {
-	case strings.Contains(endpoint, "://"):
-		return endpoint
-	case etcd.CACert == "" && etcd.Cert == "" && etcd.InsecureTransport:
-		return "http://" + endpoint
-	}
-	return "https://" + endpoint
 }
 
 // render returns the text of the configuration, after validating it with the daemon's parser.

@@ -22,7 +22,7 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 	}
 
 	i := slices.IndexFunc(cluster.Members, func(m *snapshot.Member) bool {
-		url := withScheme(set.Etcd, m.Endpoint)
+		url := set.Etcd.URL(m.Endpoint)
 		return slices.Contains(endpoints, url) && host.LeadsHere(ctx, url)
 	})
 	if i < 0 {
@@ -47,7 +47,7 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 // certificate may not cover it.
 func (s *setup) loopbackOf(ctx context.Context, etcd etcdclient.Config, cluster uint64, m *snapshot.Member) string {
 	url := host.LoopbackURL(cluster, m.ID)
-	if url == "" || host.IsNotHTTPS(url) != host.IsNotHTTPS(withScheme(etcd, m.Endpoint)) {
+	if url == "" || host.IsNotHTTPS(url) != host.IsNotHTTPS(etcd.URL(m.Endpoint)) {
 		return ""
 	}
 

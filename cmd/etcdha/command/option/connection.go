@@ -2,6 +2,7 @@ package option
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -385,9 +386,10 @@ func (o *Connection) Endpoints() []string { return cmdline.SplitLists(o.endpoint
 // --discovery-srv.
 func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
 	config.Endpoints = o.Endpoints()
-	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // the error must not quote the URL
-		return fail.WithHint(fail.Usagef("--endpoints: a URL must not contain a password"),
-			"give --user, and --password-file or ETCDHA_PASSWORD")
+	for _, endpoint := range config.Endpoints {
+		if err := checkEndpoint(endpoint); err != nil {
+			return err
+		}
 	}
 
 	if o.domain == "" || c.IsTyped("endpoints") && !c.IsTyped("discovery-srv") {
@@ -400,6 +402,19 @@ func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config 
 	}
 	config.Endpoints, err = etcdclient.Discover(ctx, o.domain, o.service, o.insecureDiscovery)
 	return err
+}
+
+func checkEndpoint(endpoint string) error {
+	_, err := etcdclient.ParseEndpoint(endpoint)
+	if err == nil {
+		return nil
+	}
+
+	hint := etcdclient.EndpointHint
+	if errors.Is(err, etcdclient.ErrEndpointPassword) {
+		hint = "give --user, and --password-file or ETCDHA_PASSWORD"
+	}
+	return fail.WithHint(fail.Usagef("--endpoints: %w", err), "%s", hint)
 }
 
 // likeAddress matches etcdctl's variables that select members, and names that resemble them.

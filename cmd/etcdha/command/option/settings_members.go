@@ -112,10 +112,13 @@ func addresses(ctx context.Context, endpoints []string) (all []string) {
 	defer cancel()
 
 	for _, endpoint := range endpoints {
-		if _, rest, ok := strings.Cut(endpoint, "://"); ok {
-			endpoint = rest
+		e, _ := etcdclient.ParseEndpoint(endpoint) // an invalid endpoint has no address
+		if e.IsSocket() {
+			all = append(all, e.Address)
+			continue
 		}
-		name, port, err := net.SplitHostPort(strings.TrimSuffix(endpoint, "/"))
+
+		name, port, err := net.SplitHostPort(e.Address)
 		if err != nil {
 			continue
 		}

@@ -129,6 +129,10 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- range $config.clusters -}}
 {{- /* A kubeconfig can name files beside it. */ -}}
 {{- $_ := set $files (.audit.kubeconfigFile | default "") false -}}
+{{- /* etcd creates its socket again at each start, and only a mount of the directory shows the new one. */ -}}
+{{- range append (.endpoints | default list) (.local | default "") -}}
+{{- if regexMatch "^unixs?:///" . -}}{{- $_ := set $files (regexReplaceAll "^unixs?://" . "") false -}}{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- range $file, $isAlone := $files -}}
 {{- if and $file (not (contains $unknown $file)) -}}
