@@ -67,6 +67,10 @@ type Credentials struct {
 	// From maps the name of a secret or parameter to its environment variables, in order of precedence.
 	From map[string][]string
 
+	// Locate returns the URL with the settings that opening it would take from variables and from the configuration files of other
+	// tools, such as the endpoint. It makes no connection. Locate may be nil if the variables in From are the only source.
+	Locate func(*url.URL) (rawURL string, _ error)
+
 	// Resolve reads the user's credentials from the configuration files of other tools. It returns a URL and secrets
 	// that also work on a host without those files. The secrets may be empty. Resolve may be nil.
 	Resolve func(context.Context, *url.URL) (rawURL string, secrets map[string]string, _ error)

@@ -26,6 +26,7 @@ var Kind = storage.Kind{
 		Secrets:   []storage.Secret{{Name: accessKey, Needs: secretKey, Public: true}, {Name: secretKey, Needs: accessKey}, {Name: sessionToken, Needs: accessKey}},
 		Rule:      "set accessKey and secretKey, or omit both to use the host's AWS configuration",
 		Variables: []string{"AWS_*"},
+		Locate:    locate,
 		Resolve:   resolve,
 		Usual:     "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY",
 		From: map[string][]string{

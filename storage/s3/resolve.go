@@ -11,6 +11,29 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
+// locate implements [storage.Credentials.Locate]. An invalid URL is returned unchanged, and fails when it is opened.
+func locate(u *url.URL) (string, error) {
+	s, err := Parse(u)
+	if err != nil {
+		return u.String(), nil //nolint:nilerr // see above
+	}
+
+	// Loading the configuration only reads files. Credentials are retrieved on first use.
+	cfg, err := loadConfig(context.Background(), config.WithRegion(s.Region), config.WithSharedConfigProfile(s.Profile))
+	if err != nil {
+		return u.String(), err
+	}
+	return s.completedBy(cfg).String(), nil
+}
+
+// completedBy returns the settings with the region, the endpoint and the CA file that a client would take from cfg.
+func (s Settings) completedBy(cfg aws.Config) Settings {
+	s.Region = cfg.Region
+	s.Endpoint = cmp.Or(s.Endpoint, aws.ToString(s3.NewFromConfig(cfg).Options().BaseEndpoint))
+	s.CAFile = cmp.Or(s.CAFile, os.Getenv("AWS_CA_BUNDLE"))
+	return s
+}
+
 // resolve implements [storage.Credentials.Resolve]. It returns no secrets for an instance role, because each host has
 // its own role.
 func resolve(ctx context.Context, u *url.URL) (_ string, secrets map[string]string, _ error) {
@@ -25,10 +48,8 @@ func resolve(ctx context.Context, u *url.URL) (_ string, secrets map[string]stri
 	}
 
 	keys, err := cfg.Credentials.Retrieve(ctx)
+	s = s.completedBy(cfg)
 	s.Profile = ""
-	s.Region = cfg.Region
-	s.Endpoint = cmp.Or(s.Endpoint, aws.ToString(s3.NewFromConfig(cfg).Options().BaseEndpoint))
-	s.CAFile = cmp.Or(s.CAFile, os.Getenv("AWS_CA_BUNDLE"))
 
 	return s.String(), map[string]string{accessKey: keys.AccessKeyID, secretKey: keys.SecretAccessKey, sessionToken: keys.SessionToken}, err
 }

@@ -83,7 +83,8 @@ func cronjobManifestCommand() *cli.Command {
   --recipients-file etcdha-key.pub --image IMAGE | kubectl apply -f -
 etcdha cronjob manifest --pvc etcd-backups --schedule @daily --image IMAGE
 etcdha cronjob manifest --config etcdha.yaml --image IMAGE`,
-		Description: `With --schedule, the CronJob backs up the stacked etcd of a kubeadm cluster.
+		Description: `With --schedule, the CronJob backs up the etcd that this control-plane node uses.
+On any other host, the command assumes the stacked etcd of a kubeadm cluster.
 --encrypt-to and --recipients-file encrypt the backups, which a bucket requires.
 They then include the cluster's CAs and keys. The --keep flags add a daily
 CronJob that removes old backups. --time-zone applies both to the schedules and
@@ -188,7 +189,7 @@ func printDaemon(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
 	return printObjects(c, o, o.readFile, manifest.Daemon)
 }
 
-func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
+func printCronJobs(ctx context.Context, c *cmdline.Call, o *manifestOptions) error {
 	// Ignore the configuration file only if a flag that replaces it is on the command line. An environment variable such
 	// as ETCDHA_STORE does not count, because it may be set for other commands.
 	typed := slices.IndexFunc(o.kubeadm.names, func(flag string) bool { return c.IsTyped(flag) })
@@ -202,7 +203,9 @@ func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error
 		return fail.WithHint(fail.Usagef("--%s cannot be used with --config", o.kubeadm.names[typed]),
 			"move the setting to the configuration file, or remove --config")
 	}
-	return printObjects(c, o, o.readFlags, manifest.CronJobs)
+
+	readFlags := func(c *cmdline.Call) (input, error) { return o.readFlags(ctx, c) }
+	return printObjects(c, o, readFlags, manifest.CronJobs)
 }
 
 // input is a configuration to render.
@@ -231,9 +234,14 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 
 // readFlags builds the configuration from flags. For a bucket, it also selects the default credentials Secret. That
 // Secret is optional, because the nodes may have a cloud IAM role.
-func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
+func (o *manifestOptions) readFlags(ctx context.Context, c *cmdline.Call) (input, error) {
+	etcd, err := findNodeEtcd(ctx, c)
+	if err != nil {
+		return input{}, err
+	}
+
 	hasVolume := o.objects.Claim != "" || o.objects.NFS != ""
-	file, text, err := o.kubeadm.config(c, hasVolume)
+	file, text, err := o.kubeadm.config(c, etcd, hasVolume)
 	if err == nil {
 		err = o.kubeadm.checkNotConfigured(o.config, hasVolume)
 	}
@@ -249,7 +257,7 @@ func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 		o.objects.CredentialsSecret = cmp.Or(o.objects.Name, manifest.DefaultName) + "-store"
 		o.objects.CredentialsOptional = true
 	}
-	return input{file, text, o.kubeadm.warnings(file)}, nil
+	return input{file, text, slices.Concat(etcd.notes, o.kubeadm.warnings(file))}, nil
 }
 
 // checkPlain refuses a configuration whose pods could not save to one of their buckets.

@@ -15,11 +15,13 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// kubeadmOptions are the flags that replace the configuration file for the stacked etcd of kubeadm.
+// kubeadmOptions are the flags that replace the configuration file for the etcd of a control plane.
 type kubeadmOptions struct {
 	schedule string
 	store    option.Store
@@ -55,19 +57,11 @@ func (o *kubeadmOptions) flags() []cli.Flag {
 	return flags
 }
 
-// kubeadmMember is the YAML that connects to a control-plane node's etcd, with kubeadm's health check certificate.
-const kubeadmMember = `  endpoints: [https://127.0.0.1:2379]
-  local: https://127.0.0.1:2379
-  tls:
-    caFile: /etc/kubernetes/pki/etcd/ca.crt
-    certFile: /etc/kubernetes/pki/etcd/healthcheck-client.crt
-    keyFile: /etc/kubernetes/pki/etcd/healthcheck-client.key`
-
 // volumePath is where pods mount a volume unless --store names a directory.
 const volumePath = "/var/backups/etcd"
 
 // config returns the configuration that the flags describe, and its text.
-func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, []byte, error) {
+func (o *kubeadmOptions) config(c *cmdline.Call, etcd nodeEtcd, hasVolume bool) (*config.File, []byte, error) {
 	if hasVolume && !c.IsTyped("store") {
 		o.store.URLs = *cli.NewStringSlice(volumePath)
 	}
@@ -92,13 +86,18 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 			name = fmt.Sprint("copy-", i)
 		}
 		names = append(names, name)
-		d.add(origin{flag: "--store"}, "  "+name+": {url: "+config.Quote(o.store.URLForPods(url))+"}")
+
+		forPods, err := o.store.URLForPods(url)
+		if err != nil {
+			return nil, nil, fmt.Errorf("--store: %w", err)
+		}
+		d.add(origin{flag: "--store"}, "  "+name+": {url: "+config.Quote(forPods)+"}")
 	}
 
 	d.add(origin{flag: "--cluster"}, "clusters:\n- name: "+config.Quote(o.store.Cluster))
-	d.add(origin{}, kubeadmMember)
+	d.add(origin{"the etcd settings of this node", "write a configuration file, and pass it with --config"}, etcd.yaml())
 	d.add(origin{flag: "--store"}, "  stores: ["+strings.Join(names, ", ")+"]")
-	if err := o.addEncryption(d); err != nil {
+	if err := o.addEncryption(d, etcd); err != nil {
 		return nil, nil, err
 	}
 
@@ -108,11 +107,17 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 
 // addEncryption adds the files to back up and the recipients to the configuration. Recipient files are inlined, because
 // public keys need no Secret.
-func (o *kubeadmOptions) addEncryption(d *draft) error {
+func (o *kubeadmOptions) addEncryption(d *draft, etcd nodeEtcd) error {
 	const hint = "give a public key: the output of age-keygen -y, or an ssh public key"
 
+	named := o.files.Value()
+	hasChosen := slices.Contains(named, kubeadm.Word) || slices.Contains(named, installer.NoPreset)
+	if etcd.namesKubeadm && o.seal.Encrypts() && !hasChosen {
+		named = append([]string{kubeadm.Word}, named...)
+	}
+
 	var files []string
-	for _, name := range o.files.Value() {
+	for _, name := range named {
 		files = append(files, config.Quote(name))
 	}
 	if len(files) > 0 {

@@ -19,15 +19,20 @@ import (
 	"github.com/etcdha/etcdha/storage/probe"
 )
 
-// storeURL returns the store's URL, including all settings from flags and environment variables. The service will see
-// only this URL.
+// storeURL returns the store's URL, including all settings from flags, variables and an AWS profile. The service will
+// see only this URL.
 func (s *setup) storeURL() (string, error) {
 	given, err := s.store.KeepOne(s.Call)
 	if err != nil {
 		return "", err
 	}
 
-	kind, u, known := kinds.Find(option.WithVariables(s.store.WithParams(given)))
+	located, err := option.Locate(s.store.WithParams(given))
+	if err != nil {
+		return "", err
+	}
+
+	kind, u, known := kinds.Find(located)
 	switch {
 	case !known, strings.Contains(given, ":") && kinds.IsDirectory(given): // opening the store will report an invalid URL
 		return given, nil

@@ -215,11 +215,15 @@ func (o *Store) matches(given string, store config.Store) bool {
 		return SamePlace(given, store.URL) || sameDirectory(placeOf(given), placeOf(store.URL))
 	}
 
-	given = WithVariables(o.WithParams(given))
+	// An exported endpoint is meant for this command. The endpoint of a default profile gives way to the configured one.
+	given = o.WithParams(given)
 	if !shellHasCredentials(given) {
-		given = inherit(given, store.URL)
+		given = inherit(withVariables(given), store.URL)
 	}
-	return SamePlace(given, WithVariables(o.WithParams(store.URL)))
+
+	given, _ = Locate(given) // opening the store reports the error
+	configured, _ := Locate(o.WithParams(store.URL))
+	return SamePlace(given, configured)
 }
 
 // sameDirectory reports whether two paths are the same directory, even through links or bind mounts. It returns false
@@ -245,8 +249,18 @@ func inherit(rawURL, other string) string {
 	return addParams(rawURL, func(_ storage.Kind, name string) string { return from.Query().Get(name) })
 }
 
-// WithVariables returns a store URL with its missing parameters taken from the provider's variables, such as AWS_REGION.
-func WithVariables(rawURL string) string {
+// Locate returns a store URL that names the same server for a process without this shell's variables and files, such as
+// AWS_REGION or an AWS profile. After an error, it returns the URL without them.
+func Locate(rawURL string) (string, error) {
+	kind, u, ok := kinds.Find(rawURL)
+	if !ok || kind.Credentials.Locate == nil {
+		return withVariables(rawURL), nil
+	}
+	return kind.Credentials.Locate(u)
+}
+
+// withVariables returns a store URL with its missing parameters taken from the provider's variables.
+func withVariables(rawURL string) string {
 	return addParams(rawURL, func(kind storage.Kind, name string) string { return kind.Credentials.Getenv(name) })
 }
 

@@ -128,27 +128,44 @@ func (o *Store) URLElsewhere(rawURL string) string {
 	return o.urlIf(rawURL, func(p *StoreParam) bool { return p.value() != "" || o.completed[rawURL] != "" })
 }
 
-// URLForPods returns the URL of a store with the parameters of flags and variables. It ignores the CA file in the variables of
-// other tools, such as AWS_CA_BUNDLE: a pod does not start on a node that lacks the file.
-func (o *Store) URLForPods(rawURL string) string {
-	return addParams(o.WithParams(rawURL), func(kind storage.Kind, name string) string {
-		if name == "ca-file" {
-			return ""
-		}
-		return kind.Credentials.Getenv(name)
-	})
+// URLForPods returns the URL of a store as [Locate] completes it. It omits the profile, because a pod lacks this user's files. It
+// also omits the CA file in the variables of other tools, such as AWS_CA_BUNDLE: a pod does not start on a node that lacks the file.
+func (o *Store) URLForPods(rawURL string) (string, error) {
+	given := o.WithParams(rawURL)
+	located, err := Locate(given)
+	if err != nil {
+		return "", err
+	}
+
+	kind, u, ok := kinds.Find(located)
+	if !ok || len(kind.Params) == 0 {
+		return located, nil
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return located, nil //nolint:nilerr // the configuration refuses a malformed URL
+	}
+
+	query.Del("profile")
+	if !hasCAFile(given) {
+		query.Del("ca-file")
+	}
+	u.RawQuery = query.Encode()
+	return u.String(), nil
+}
+
+func hasCAFile(rawURL string) bool {
+	_, u, ok := kinds.Find(rawURL)
+	return ok && u.Query().Has("ca-file")
 }
 
 // CAIgnoredByPods returns the name of an environment variable that sets a CA file but is ignored by [Store.URLForPods]. It also
 // returns the flag to use instead.
 func (o *Store) CAIgnoredByPods() (variable, flag string) {
 	for _, rawURL := range o.URLs.Value() {
-		kind, u, ok := kinds.Find(o.URLForPods(rawURL))
-		if !ok {
-			continue
-		}
+		kind, _, _ := kinds.Find(rawURL)
 		for _, name := range kind.Credentials.From["ca-file"] {
-			if os.Getenv(name) != "" && !u.Query().Has("ca-file") {
+			if os.Getenv(name) != "" && !hasCAFile(o.WithParams(rawURL)) {
 				return name, kind.Scheme + "-ca-file"
 			}
 		}

@@ -50,7 +50,8 @@ func chooseHost(hosts []*recovery.Host, isLocal func(host string) bool) (index i
 // initCommandLine returns the "etcdha init" command that sets up the first host. The command works in any shell that
 // has the store's credentials.
 func (o *recoverOptions) initCommandLine(c *cmdline.Call, b *recovery.Backup) string {
-	line := "etcdha init --store " + quoteLocation(option.WithVariables(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])))
+	url, _ := option.Locate(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])) // init reports the error
+	line := "etcdha init --store " + quoteLocation(url)
 	if b.Name != option.DefaultName {
 		line += " --cluster " + text.Quote(b.Name)
 	}
