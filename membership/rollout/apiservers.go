@@ -85,24 +85,47 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 		return nil
 	}
 
+	if isUnreachable && e.Port != 0 && e.Report == nil { // only Kubernetes lists it
+		if isDropped, err := r.awaitDropped(ctx, e); isDropped || err != nil {
+			return err
+		}
+	}
+
 	if err == nil && h.Servers == nil {
 		err = fmt.Errorf("%s has no manifest or unit of kube-apiserver that etcdha can change", h)
 	}
 	if err != nil {
-		hint := fail.Hint(err)
-		if isUnreachable && e.Port != 0 && e.Report == nil {
-			// Only Kubernetes lists it. Its lease lasts 15 seconds, and starts anew when etcd is restored. The other apiservers
-			// correct the list every 10 seconds.
-			hint += "\nif that host is lost, repeat the command in half a minute, when Kubernetes no longer lists its apiserver"
-		}
-
-		hint = strings.TrimSpace(hint + "\nto leave that apiserver alone, add --unconfirmed " + text.Quote(name))
+		hint := strings.TrimSpace(fail.Hint(err) + "\nto leave that apiserver alone, add --unconfirmed " + text.Quote(name))
 		return fail.ReplaceHint(fmt.Errorf("the apiserver on %s: %w", e.Label(), err), "%s", hint)
 	}
 
 	r.apiservers = append(r.apiservers, h)
 	r.journal.Apiservers = append(r.journal.Apiservers, address)
 	return nil
+}
+
+// listedTimeout is how long a command waits until Kubernetes no longer lists a lost apiserver. The apiserver's lease lasts 15
+// seconds, and starts anew when etcd is restored. The other apiservers correct the list every 10 seconds.
+const listedTimeout = 40 * time.Second
+
+// awaitDropped waits until Kubernetes no longer lists the apiserver of an unreachable host, and reports whether that has happened.
+func (r *Rollout) awaitDropped(ctx context.Context, e apiserver.Endpoint) (bool, error) {
+	isSame := func(other apiserver.Endpoint) bool { return other.Called(e.Address) }
+
+	for began := r.Now(); ; {
+		endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
+		if err == nil && !slices.ContainsFunc(endpoints, isSame) {
+			return true, nil
+		}
+		if r.Now().Sub(began) >= min(r.Wait, listedTimeout) {
+			return false, nil
+		}
+
+		r.Progress.Waiting("Kubernetes still lists an apiserver on " + e.Address + ", which does not answer over ssh")
+		if err := r.Sleep(ctx, probePause); err != nil {
+			return false, err
+		}
+	}
 }
 
 // leavingHosts returns the names and addresses of the hosts whose apiservers are removed by this change or are already gone.

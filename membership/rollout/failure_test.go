@@ -62,36 +62,50 @@ func TestDeletionOfReportsEndsAtTheFirstFailure(t *testing.T) {
 	}
 }
 
-// listingRegistry lists one apiserver.
+// listingRegistry lists one apiserver, until it is dropped.
 type listingRegistry struct {
 	apiserver.Registry
-	listed apiserver.Endpoint
+	listed    apiserver.Endpoint
+	isDropped func() bool
 }
 
 func (r listingRegistry) Endpoints(context.Context) ([]apiserver.Endpoint, error) {
+	if r.isDropped() {
+		return nil, nil
+	}
 	return []apiserver.Endpoint{r.listed}, nil
 }
 
 // Right after a recovery, Kubernetes still lists the apiservers of the lost hosts.
-func TestTheHintAdvisesWaitingOnlyForALostApiserverThatKubernetesWillForget(t *testing.T) {
+func TestACommandWaitsOnlyForALostApiserverThatKubernetesMayForget(t *testing.T) {
 	const lost = "192.0.2.77"
+	onlyListed := apiserver.Endpoint{Address: lost, Port: 6443}
+	reported := apiserver.Endpoint{Address: lost, Port: 6443, Report: &apiserver.Report{Host: "cp3"}}
+
 	for _, tc := range []struct {
-		name      string
-		listed    apiserver.Endpoint
-		wantsWait bool
+		name                 string
+		listed               apiserver.Endpoint
+		droppedAfter, waited time.Duration
+		isRefused            bool
 	}{
-		{"only Kubernetes lists it", apiserver.Endpoint{Address: lost, Port: 6443}, true},
-		{"it has left a report", apiserver.Endpoint{Address: lost, Port: 6443, Report: &apiserver.Report{Host: "cp3"}}, false},
-		{"an unfinished change names it", apiserver.Endpoint{Address: lost}, false},
+		{"Kubernetes forgets it", onlyListed, 24 * time.Second, 24 * time.Second, false},
+		{"it keeps running", onlyListed, time.Hour, listedTimeout, true},
+		{"it has left a report", reported, time.Hour, 0, true},
+		{"an unfinished change names it", apiserver.Endpoint{Address: lost}, time.Hour, 0, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r, _ := onOneHost(t)
-			r.Apiservers = &controlplane.Apiservers{Options: controlplane.Options{Registry: listingRegistry{listed: tc.listed}}}
+			r.Wait = membership.DefaultWait
+			var waited time.Duration
+			r.Progress = onWait(func() { waited += probePause })
+			registry := listingRegistry{listed: tc.listed, isDropped: func() bool { return waited >= tc.droppedAfter }}
+			r.Apiservers = &controlplane.Apiservers{Options: controlplane.Options{Registry: registry}}
 
-			hint := fail.Hint(r.reachApiservers(t.Context(), new(Work)))
+			err := r.reachApiservers(t.Context(), new(Work))
 
-			expect.Contains(t, hint, "--unconfirmed")
-			expect.Equal(t, "the hint advises waiting", strings.Contains(hint, "repeat the command"), tc.wantsWait)
+			expect.Equal(t, "the wait", waited, tc.waited)
+			expect.Equal(t, "refused", err != nil, tc.isRefused)
+			expect.Equal(t, "the hint names --unconfirmed", strings.Contains(fail.Hint(err), "--unconfirmed"), tc.isRefused)
 		})
 	}
 }
