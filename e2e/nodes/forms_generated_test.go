@@ -15,12 +15,15 @@ const (
 
 	// hostsOfALife is the number of hosts that a life uses: two members, a new one, and a successor.
 	hostsOfALife = 4
+
+	// natPrefix and the last number of its own address give the address of a host behind one-to-one NAT (RFC 5737).
+	natPrefix = "198.51.100."
 )
 
 func generateForm(t *testing.T, c combination) *form {
 	f := newForm(t, c.String())
 	f.parts["members"] = "2"
-	f.parts["package"] = c.network()
+	f.parts["package"] = c.network() + c.makeUsrReadOnly()
 	f.parts["setup"] = c.installEtcd()
 
 	if c.has("keyHere") {
@@ -31,8 +34,17 @@ func generateForm(t *testing.T, c combination) *form {
 	if c.has("sudo") && !c.has("plain") {
 		f.parts["setup"] += "find /etc/etcd/pki -name '*.key' -exec chown etcd {} +\n"
 	}
-	if c.has("grown") {
+	if c.isGrown() {
 		f.parts["grows"] = "--peer-urls=" + c.url(c.advertised(), 2380)
+	}
+	if c.has("learner") {
+		f.parts["grows"] += " --learner"
+	}
+	if c.has("nat") {
+		f.parts["new-host"] = c.advertised()
+	}
+	if c.has("wrapper") {
+		f.parts["unit"] = "etcd3"
 	}
 	if c.has("sudo") {
 		f.parts["sudo"] = "yes"
@@ -45,6 +57,8 @@ func generateForm(t *testing.T, c combination) *form {
 	return f
 }
 
+func (c combination) isGrown() bool { return c.has("grown") || c.has("learner") }
+
 func (c combination) url(host string, port int) string {
 	if c.has("plain") {
 		return fmt.Sprintf("http://%s:%d", host, port)
@@ -52,7 +66,7 @@ func (c combination) url(host string, port int) string {
 	return fmt.Sprintf("https://%s:%d", host, port)
 }
 
-// address returns the IP address at which the others reach a host, as it stands in a URL.
+// address returns the IP address of a host's interface, as it stands in a URL.
 func (c combination) address() string {
 	if c.has("ipv6") {
 		return "[" + ipv6Prefix + "@NUMBER]"
@@ -61,8 +75,11 @@ func (c combination) address() string {
 }
 
 func (c combination) advertised() string {
-	if c.has("name") {
+	switch {
+	case c.has("name"):
 		return "@NAME." + domain
+	case c.has("nat"):
+		return natPrefix + "@NUMBER"
 	}
 	return c.address()
 }
@@ -90,6 +107,10 @@ func eachHost(format string, count int) (all []string) {
 	return all
 }
 
+// natRules translate both directions, because etcd compares the address of a peer with its certificate.
+const natRules = "iptables -t nat -A OUTPUT -d " + natPrefix + "@NUMBER -j DNAT --to 192.0.2.@NUMBER\n" +
+	"iptables -t nat -A INPUT -i eth0 -s 192.0.2.@NUMBER -p tcp --dport 2380 -j SNAT --to " + natPrefix + "@NUMBER\n"
+
 // network gives a host its addresses, and the names of all hosts. Each host is its own DNS server.
 func (c combination) network() string {
 	script := ""
@@ -97,6 +118,10 @@ func (c combination) network() string {
 	if c.has("ipv6") {
 		script = "ip address add " + ipv6Prefix + "@NUMBER/64 dev eth0 nodad\n"
 		record = ipv6Prefix + "@NUMBER @NAME." + domain
+	}
+	if c.has("nat") {
+		script = "ip route add " + natPrefix + "0/24 dev eth0\n" + strings.Join(eachHost(natRules, hostsOfALife), "")
+		record = natPrefix + "@NUMBER @NAME." + domain
 	}
 	script += "printf '%s\\n' '" + strings.Join(eachHost(record, hostsOfALife), "' '") + "' >>/etc/hosts\n"
 
@@ -117,8 +142,26 @@ const (
 	containerDataDir = "/etcd-data"
 )
 
+// makeUsrReadOnly leaves etcdha only on the first two hosts, in /opt/bin. A link stands for that directory in the PATH of a login.
+func (c combination) makeUsrReadOnly() string {
+	if !c.has("readOnlyUsr") {
+		return ""
+	}
+	return `install -d -m 755 /opt/bin; test @NUMBER -gt 12 || install /usr/bin/etcdha /opt/bin
+rm /usr/bin/etcdha; ln -sf /opt/bin/etcdha /usr/local/bin/etcdha
+mount --bind -o ro /usr /usr
+`
+}
+
+func (c combination) programDir() string {
+	if c.has("readOnlyUsr") {
+		return "/opt/bin"
+	}
+	return "/usr/local/bin"
+}
+
 func (c combination) installEtcd() string {
-	script := "install /var/tmp/etcd /usr/local/bin; install -d -m 700 /var/lib/etcd\n"
+	script := "install /var/tmp/etcd " + c.programDir() + "; install -d -m 700 /var/lib/etcd\n"
 	if c.has("container") {
 		script = `mkdir -p /var/tmp/image/usr/local/bin /etc/containers; install -d -m 700 /var/lib/etcd
 cp /var/tmp/etcd /var/tmp/image/usr/local/bin
@@ -134,7 +177,7 @@ tar -C /var/tmp/image -c . | podman import --quiet - ` + containerImage + "\n"
 
 // subjectNames returns the names and addresses for which a certificate is valid.
 func (c combination) subjectNames() string {
-	own := "IP:" + strings.Trim(c.address(), "[]")
+	own := "IP:" + strings.Trim(c.advertised(), "[]")
 	switch {
 	case c.has("name"):
 		own = "DNS:@NAME." + domain
@@ -204,7 +247,7 @@ func (c combination) settings() []setting {
 	switch {
 	case c.has("srv"):
 		return append(all, setting{"discovery-srv", domain})
-	case c.has("grown"):
+	case c.isGrown():
 		return append(all, members, setting{"initial-cluster-state", "@STATE"})
 	}
 	return append(all, members)
@@ -242,17 +285,28 @@ func (c combination) writeSettings(parts map[string]string) {
 
 	switch {
 	case c.has("flags"):
-		service += "ExecStart=/usr/local/bin/etcd" + asFlags(all)
+		service += c.execStart(asFlags(all))
 	case c.has("env"):
 		parts["/etc/etcd.env"] = asVariables(all)
-		service += "EnvironmentFile=/etc/etcd.env\nExecStart=/usr/local/bin/etcd"
+		service += "EnvironmentFile=/etc/etcd.env\n" + c.execStart("")
 	case c.has("yaml"):
 		parts["/etc/etcd/etcd.yaml"] = c.asYAML()
-		service += "ExecStart=/usr/local/bin/etcd --config-file=/etc/etcd/etcd.yaml"
+		service += c.execStart(" --config-file=/etc/etcd/etcd.yaml")
 	default:
 		service = "Delegate=yes\nExecStart=" + c.podmanRun() + asFlags(all)
 	}
-	parts[etcdUnitFile] = "[Service]\n" + service + "\nRestart=always\nRestartSec=2\n\n[Install]\nWantedBy=multi-user.target\n"
+
+	file := "/etc/systemd/system/" + parts["unit"] + ".service"
+	parts[file] = "[Service]\n" + service + "\nRestart=always\nRestartSec=2\n\n[Install]\nWantedBy=multi-user.target\n"
+}
+
+// execStart returns the line of a unit that starts etcd with some flags.
+func (c combination) execStart(flags string) string {
+	line := c.programDir() + "/etcd" + flags
+	if c.has("wrapper") {
+		return `ExecStart=/bin/sh -c "exec ` + line + `"`
+	}
+	return "ExecStart=" + line
 }
 
 // podmanRun keeps the container in the cgroup of its unit, so that stopping the unit ends etcd.

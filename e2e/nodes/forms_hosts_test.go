@@ -20,6 +20,7 @@ import (
 //
 //	members       how many members there are at first; the default is 1
 //	grows         the flags of etcdctl member add, if the guide starts one member at a time
+//	new-host      how the operator names a new host; the default is @NAME
 //	unit          the name of the unit; the default is etcd. If it is empty, setup starts etcd.
 //	extra-args    for the static pod that kubeadm writes
 //	data          the directories that a disaster removes; the default is /var/lib/etcd
@@ -45,7 +46,7 @@ type form struct {
 }
 
 func newForm(t *testing.T, name string) *form {
-	parts := map[string]string{"members": "1", "unit": "etcd", "data": "/var/lib/etcd", "store": "/var/backups/etcd"}
+	parts := map[string]string{"members": "1", "unit": "etcd", "data": "/var/lib/etcd", "store": "/var/backups/etcd", "new-host": "@NAME"}
 	return &form{cluster: newLab(t), name: name, version: "3.7", parts: parts}
 }
 
@@ -183,10 +184,25 @@ func (f *form) startMembers() {
 		f.startEtcd(n)
 	}
 
+	if strings.Contains(f.parts["grows"], "--learner") {
+		f.finishJoin(all[len(all)-1])
+	}
 	for _, n := range all {
 		n.eventually("own-etcdctl endpoint health")
 	}
 	first.must(f.part(first, "started"))
+}
+
+// finishJoin types commands on the host of a learner, which itself answers almost no request. The last command promotes it.
+func (f *form) finishJoin(n *node) {
+	first := f.members[0]
+	first.eventually("etcdha member status | grep 'has caught up'")
+
+	n.prints("etcdha member status", 0, first.name, "is still a learner")
+	n.prints("etcdha member list", 0, first.name, n.name)
+	n.prints("etcdha snapshot save /var/tmp/from-learner.db", 0)
+	n.prints("etcdha member remove "+n.name+" --dry-run", 0, "remove "+n.name)
+	n.prints("etcdha member promote "+n.name, 0, "2 voters, 2 healthy")
 }
 
 // hasStaticPods reports whether kubeadm writes the members of the form.

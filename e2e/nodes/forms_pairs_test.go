@@ -16,19 +16,23 @@ const (
 	caKeyPlace
 	bootstrap
 	settingsPlace
+	starter
+	programPlace
 	account
 	storePlace
 )
 
 // dimensions has the values of each dimension. No word occurs twice.
 var dimensions = [...][]string{
-	listens:         {"both", "address", "any"},           // loopback and the host's address; only that address; all addresses
-	advertises:      {"ipv4", "ipv6", "name"},             // in the URLs for peers and clients
-	certificateKind: {"plain", "own", "common", "twoCAs"}, // none; only for what is advertised; one for all hosts; a CA for each port
-	caKeyPlace:      {"keyHere", "keyAway"},               // on the first member's host; elsewhere
-	bootstrap:       {"static", "srv", "grown"},           // a list of members; DNS discovery; one member at a time
+	listens:         {"both", "address", "any"},            // loopback and the host's address; only that address; all addresses
+	advertises:      {"ipv4", "ipv6", "name", "nat"},       // in the URLs for peers and clients; a NAT's address is on no interface
+	certificateKind: {"plain", "own", "common", "twoCAs"},  // none; only for what is advertised; one for all hosts; a CA for each port
+	caKeyPlace:      {"keyHere", "keyAway"},                // on the first member's host; elsewhere
+	bootstrap:       {"static", "srv", "grown", "learner"}, // a list; DNS discovery; one member at a time; the same, not promoted
 	settingsPlace:   {"flags", "env", "yaml", "container"},
-	account:         {"root", "sudo"}, // or User=etcd, and an operator with sudo
+	starter:         {"direct", "wrapper"},  // etcd.service starts etcd; etcd3.service starts a shell
+	programPlace:    {"usr", "readOnlyUsr"}, // in /usr/local/bin; in /opt/bin
+	account:         {"root", "sudo"},       // or User=etcd, and an operator with sudo
 	storePlace:      {"shared", "local"},
 }
 

@@ -132,7 +132,7 @@ func (f *form) protect() {
 }
 
 func (f *form) add(n *node) {
-	line := "member add " + n.name + " --ssh"
+	line := "member add " + f.line(n, "new-host") + " --ssh"
 	if slices.Contains([]string{"debian", "loopback", "nohup"}, f.name) { // a member at localhost first needs an address
 		advice := regexp.MustCompile(`(?m)etcdha member (update|restart) .*`).FindAllString(f.etcdha(line, 11), -1)
 		f.members[0].must(strings.Join(advice, "\n"))
@@ -171,7 +171,7 @@ func (f *form) changeSettings() {
 func (f *form) replaceSecond(successor *node) {
 	old := f.members[1]
 	f.put("before-replace")
-	f.etcdha("member replace "+old.memberName()+" "+successor.name+" --ssh", 0)
+	f.etcdha("member replace "+old.memberName()+" "+f.line(successor, "new-host")+" --ssh", 0)
 	f.members[1] = successor
 
 	f.isCopy(successor, f.members[0])
