@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
@@ -123,9 +122,7 @@ func judgeVoters(o *observation, r *Result) {
 	}
 
 	if cost := o.etcd.State().Count().EvenCost(); cost != "" {
-		layout := o.etcd.Layout()
-		remedy := "add a voter: " + layout.Add(advice.NewHost) + "\nor remove one: " + layout.Remove(advice.AnyMember)
-		r.warn(remedy, "%s", cost).on(o.voterHosts(false)...).because("nodes-count")
+		r.warn(o.etcd.EvenVotersRemedy(), "%s", cost).on(o.voterHosts(false)...).because("nodes-count")
 	}
 }
 

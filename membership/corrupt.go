@@ -163,7 +163,7 @@ func (o *Observation) dataCommand() string {
 	switch {
 	case o.allAgree():
 		return disarmAlarms
-	case o.comparison == nil:
+	case o.comparison == nil, !o.HasQuorum: // the members that bring quorum back have not been compared
 		return compareAgain
 	}
 	return ""

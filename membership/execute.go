@@ -337,12 +337,11 @@ func nextLeaderIn(steps []Step) []string {
 	return nil
 }
 
-// annotate completes the plan with the notes on the goal, the members that the goal keeps, and warnings about forced steps.
+// annotate completes the plan with the goal, the notes on it, and warnings about forced steps.
 func (r *run) annotate(plan []Planned) {
-	g, _ := r.goal.(goal)
 	for i := range plan {
 		p := &plan[i]
-		p.keeps = g.keeps
+		p.goal = r.goal
 
 		if i == 0 {
 			p.Warnings = append(p.Warnings, r.notes...)

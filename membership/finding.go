@@ -101,7 +101,7 @@ func findQuorum(o *Observation) []Finding {
 			Text: o.atLimitText(count), Remedy: o.toleranceRemedy(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: finding.EvenVoters, Text: count.EvenCost(),
-			Remedy: o.evenVotersRemedy(count)}}
+			Remedy: o.EvenVotersRemedy()}}
 	}
 	return nil
 }
@@ -128,28 +128,6 @@ func (o *Observation) atLimitText(count quorum.Count) string {
 		return fmt.Sprintf("etcd has %d healthy voters. One failure will stop the cluster", count.Able)
 	}
 	return "etcd member " + strings.Join(failed, ", and ") + ". " + finding.AtLimit
-}
-
-// toleranceRemedy returns advice on how to make the cluster tolerate one more failure.
-func (o *Observation) toleranceRemedy(count quorum.Count) string {
-	switch m := o.find(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }); {
-	case m != nil:
-		return o.downRemedy(m)
-	case count.Able < count.Voters:
-		return o.logAdvice()
-	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
-		return "when the learner has caught up: " + advice.Promote(advice.AnyMember)
-	}
-	return o.Layout().Add(advice.NewHost)
-}
-
-// evenVotersRemedy returns advice on how to reach an odd number of voters. It returns "" if a voter is unhealthy,
-// because that voter has its own finding.
-func (o *Observation) evenVotersRemedy(count quorum.Count) string {
-	if count.Able < count.Voters {
-		return ""
-	}
-	return o.toleranceRemedy(count) + "\nor remove a voter: " + o.Layout().Remove(advice.AnyMember)
 }
 
 // noLeaderYet returns a finding if a majority of the voters runs without a leader. The voters will elect a leader once

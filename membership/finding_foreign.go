@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -110,9 +111,19 @@ func (o *Observation) rebuildRemedy(m *Member) string {
 		// The user must move the data aside by hand, because etcdha's --ssh mode refuses a host with another cluster's
 		// data.
 		remedy += "\nset its data aside there: etcdha host set-aside"
-		remedy += "\nthen, on the host of another member:\n" + o.Layout().Rebuild(m.Label(), m.PeerURLs)
+		remedy += "\nthen, on the host of another member:\n" + o.rebuildLine(m)
 	}
 	return remedy
+}
+
+// rebuildLine returns the command that gives a stopped member the cluster's data again. If the planner would refuse it, as while
+// another voter is down, the user has to see the status after the other repairs.
+func (o *Observation) rebuildLine(m *Member) string {
+	rebuild := o.proposeRebuild(m, m.PeerURLs)
+	if !o.accepts(rebuild) {
+		return advice.AskStatus
+	}
+	return rebuild.line
 }
 
 // newestStatus returns the member status with the highest revision, or nil if no member answered.

@@ -133,7 +133,3 @@ func (o *Observation) Label(id quorum.ID) string {
 	}
 	return id.String()
 }
-
-// Named returns the listed member with the given name or hexadecimal id. It returns a usage error unless exactly one
-// member matches.
-func (o *Observation) Named(who string) (*Member, error) { return o.named(who) }

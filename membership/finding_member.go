@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
@@ -73,13 +72,23 @@ func healthFinding(o *Observation, m *Member) (f Finding, ok bool) {
 			Remedy: mayCatchUp + "check its disk and its load; " + o.logAdvice()}, true
 	case Healthy:
 		if m.Learner && !o.hasConflictingData() {
-			return Finding{Severity: Notice, Code: finding.LearnerReady,
-				Text:   fmt.Sprintf("%s has caught up, but is still a learner", m.Label()),
-				Remedy: advice.Promote(m.Label()), Command: advice.Promote(m.Label())}, true
+			return learnerReadyFinding(o, m), true
 		}
 	}
 
 	return Finding{}, false // the other states are covered by findings about the cluster or its alarms
+}
+
+// learnerReadyFinding returns the finding for a learner that has caught up.
+func learnerReadyFinding(o *Observation, m *Member) Finding {
+	promotion := proposePromote(m)
+	f := Finding{Severity: Notice, Code: finding.LearnerReady,
+		Text: fmt.Sprintf("%s has caught up, but is still a learner", m.Label()), Remedy: o.advise("to promote it", promotion)}
+
+	if o.accepts(promotion) {
+		f.Command = promotion.line
+	}
+	return f
 }
 
 // downFinding returns the finding for a member that is down.
@@ -99,8 +108,7 @@ func downFinding(o *Observation, m *Member) Finding {
 	return f
 }
 
-// downRemedy returns the remedy for a member that is down while the cluster has quorum. If the number of voters is
-// even, it advises removing a lost member instead of replacing it.
+// downRemedy returns the remedy for a member that is down while the cluster has quorum.
 func (o *Observation) downRemedy(m *Member) string {
 	if o.commands.InPods() {
 		return o.commands.MemberHint()
@@ -111,14 +119,20 @@ func (o *Observation) downRemedy(m *Member) string {
 		return fmt.Sprintf("the host of %s is up; %s\n%s", m.Label(), o.logAdvice(), bringBack)
 	}
 
-	lost := "replace it: " + o.layoutOf(m.Name).ReplaceLost(m.Label())
-	if m.Learner || o.Reported().Count().Voters%2 == 0 {
-		lost = "remove it: " + o.layoutOf(m.Name).RemoveLost(m.Label())
+	remedy := fmt.Sprintf("if the host of %s is off, start it: the member rejoins by itself\n", m.Label()) + "if the host is up, " + bringBack
+	if lost := o.lostHostRemedy(m); lost != "" {
+		remedy += fmt.Sprintf("\nif the host of %s is lost for good, %s", m.Label(), lost)
 	}
+	return remedy
+}
 
-	return fmt.Sprintf("if the host of %s is off, start it: the member rejoins by itself\n", m.Label()) +
-		"if the host is up, " + bringBack + "\n" +
-		fmt.Sprintf("if the host of %s is lost for good, %s", m.Label(), lost)
+// lostHostRemedy returns the advice for a member whose host is lost, or "" if the planner would refuse it. A learner, or one of
+// an even number of voters, needs no successor.
+func (o *Observation) lostHostRemedy(m *Member) string {
+	if m.Learner || o.Reported().Count().Voters%2 == 0 {
+		return o.removeRemedy(o.proposeRemoveLost(m))
+	}
+	return o.replaceOrRemove(o.proposeReplaceLost(m), o.proposeRemoveLost(m))
 }
 
 func neverStartedFinding(o *Observation, m *Member) Finding {
@@ -126,12 +140,11 @@ func neverStartedFinding(o *Observation, m *Member) Finding {
 		Text:   fmt.Sprintf("the %s %s was added with peer URL %s, but has never started", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
 		Remedy: "start its etcd"}
 
-	switch {
+	switch removal := o.proposeRemove(m); {
 	case o.hasConflictingData():
 		f.Remedy = ""
-	case o.HasQuorum:
-		// Suggest the command without --ssh, because the member's host may not exist.
-		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String())
+	case o.accepts(removal):
+		f.Remedy += ", or " + removal.line
 	}
 
 	if !m.Learner {
@@ -165,7 +178,7 @@ func findZones(o *Observation) []Finding {
 
 		f := Finding{Severity: Warning, Code: finding.ZoneQuorum, Involves: o.failedVoters(),
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
-			Remedy: "spread the voters over three zones or more: " + o.Layout().Replace(advice.AnyMember)}
+			Remedy: o.spreadRemedy()}
 		if len(zones) == 1 {
 			f.Text = fmt.Sprintf("all voters with a known zone are in zone %s", z.Zone)
 		}

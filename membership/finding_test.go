@@ -70,7 +70,7 @@ func TestFindings(t *testing.T) {
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
 			"warning member-behind m5: m5 is behind by 1234 raft log entries -> if it has just come back, *",
 			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> " +
-				"when the learner has caught up: etcdha member promote NAME\nor remove a voter: etcdha member remove NAME --ssh",
+				"when the learner has caught up: etcdha member promote m5\nor remove a voter: etcdha member remove NAME --ssh",
 		}},
 		{"the ghost of an add", "m1 leader\nm2\nm3\nm4 learner never-started id=beef", []string{
 			"notice never-started beef: the learner beef was added with peer URL https://192.0.2.4:2380, but has never started -> " +
@@ -111,7 +111,7 @@ func TestFindings(t *testing.T) {
 		}},
 		{"two voters and one on its way", "m1 leader\nm2\nm3 learner never-started", []string{
 			"warning quorum-at-limit: etcd has 2 healthy voters. One failure will stop the cluster -> " +
-				"when the learner has caught up: etcdha member promote NAME",
+				"when the learner has caught up: etcdha member promote 133fa8dea51b8a15",
 			"notice never-started *",
 		}},
 		{"a name that a shell would take apart", "m1 leader\nm2\nm3\nm(4) learner", []string{

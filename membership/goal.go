@@ -2,10 +2,8 @@ package membership
 
 import (
 	"cmp"
-	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,62 +16,10 @@ import (
 // Best makes [MoveLeader] choose the healthiest voter.
 const Best = "best"
 
-// named returns the listed member with the given name or hexadecimal id. Names take priority, because a name such as
-// "abc" is also a valid id.
-func (o *Observation) named(who string) (*Member, error) {
-	found := o.filter(func(m *Member) bool { return m.Name == who && who != "" })
-	switch {
-	case len(found) == 1:
-		return found[0], nil
-	case len(found) > 1:
-		return nil, fail.WithHint(fail.Usagef("%d members are named %s", len(found), who), "give the id: %s or %s", found[0].ID, found[1].ID)
-	}
-
-	if id, err := strconv.ParseUint(who, 16, 64); err == nil {
-		if m := o.member(quorum.ID(id)); m != nil {
-			return m, nil
-		}
-	}
-
-	return nil, fail.WithHint(fail.Usagef("no member %q", who), "the members are %s", o.labels())
-}
-
-// absenceNotes returns a note if no member has this name or id.
-func (o *Observation) absenceNotes(who string) []string {
-	if _, err := o.named(who); err == nil || !o.HasQuorum || o.count(func(m *Member) bool { return m.Name == who }) > 0 {
-		return nil
-	}
-
-	what := "name"
-	if isID(who) {
-		what = "id"
-	}
-	return []string{fmt.Sprintf("no member has the %s %s (already removed?); the members are %s", what, who, o.labels())}
-}
-
 // isDead reports whether m cannot recover by itself, because it does not answer or its data is corrupt. A member that
 // is only behind is not dead.
 func (o *Observation) isDead(m *Member) bool {
 	return m.Status == nil || o.isCorrupt(m)
-}
-
-// labels returns the members' names, separated by commas. A member without a name is listed by its id.
-func (o *Observation) labels() string {
-	var labels []string
-	for _, m := range o.Listed() {
-		labels = append(labels, m.Label())
-	}
-	return strings.Join(labels, ", ")
-}
-
-// minIDDigits is the length from which a string of hex digits is treated as an id and not as a name. An id is a 64-bit
-// hash, so only one id in four billion is shorter.
-const minIDDigits = 8
-
-// isID reports whether s can only be a member id, and not a name.
-func isID(s string) bool {
-	_, err := strconv.ParseUint(s, 16, 64)
-	return err == nil && len(s) >= minIDDigits
 }
 
 func (o *Observation) step(kind quorum.Kind, m *Member) Step {

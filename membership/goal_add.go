@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"cmp"
+
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -38,8 +40,11 @@ func (a addition) resolve(o *Observation) (decider, error) {
 		return a, nil
 	}
 
-	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but is not responding", a.name),
-		"start its etcd; if its data is lost: %s", o.Layout().Rebuild(a.name, a.peerURLs))
+	hint := "start its etcd"
+	if lost := o.replaceOrRemove(o.proposeRebuild(m, a.peerURLs), o.proposeRemove(m)); lost != "" {
+		hint += "; if its data is lost, " + lost
+	}
+	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but is not responding", a.name), "%s", hint)
 }
 
 func (a addition) next(o *Observation) (Step, bool, error) {
@@ -51,6 +56,11 @@ func (a addition) next(o *Observation) (Step, bool, error) {
 	if m.Name != "" && m.Name != a.name {
 		return Step{}, false, o.checkFree(a.peerURLs, nil)
 	}
+	if m.Name == "" { // an earlier command may have added the member under another name
+		if err := a.checkName(o); err != nil {
+			return Step{}, false, err
+		}
+	}
 	if !a.promote || !m.Learner {
 		return Step{}, false, nil
 	}
@@ -61,16 +71,28 @@ func (a addition) next(o *Observation) (Step, bool, error) {
 // check returns an error if the name or the peer URLs are in use. etcd would accept a duplicate name, but the name
 // would be ambiguous.
 func (a addition) check(o *Observation) error {
-	if m := o.find(func(m *Member) bool { return m.Name == a.name }); m != nil {
-		err := fail.Usagef("member %s already exists with different peer URLs", a.name)
-		if o.isDead(m) {
-			return fail.WithHint(err, "%s", o.Layout().Line(advice.Change{Verb: "replace", Names: []string{a.name, a.name}, PeerURLs: a.peerURLs}))
-		}
-		return fail.WithHint(err, "to change that member's peer URLs: %s; otherwise give the new member another name",
-			advice.Update(a.name, a.peerURLs...))
+	if err := a.checkName(o); err != nil {
+		return err
+	}
+	return o.checkJoin(a.peerURLs)
+}
+
+func (a addition) checkName(o *Observation) error {
+	m := o.find(func(m *Member) bool { return m.Name == a.name })
+	if m == nil {
+		return nil
 	}
 
-	return o.checkJoin(a.peerURLs)
+	err := fail.Usagef("member %s already exists with different peer URLs", a.name)
+	hint := "give the new member another name"
+	update := proposal{line: advice.Update(a.name, a.peerURLs...), goal: Update(a.name, a.peerURLs)}
+
+	if o.isDead(m) {
+		hint = cmp.Or(o.replaceOrRemove(o.proposeRebuild(m, a.peerURLs), o.proposeRemove(m)), hint)
+	} else if o.accepts(update) {
+		hint = "to change that member's peer URLs: " + update.line + "; otherwise " + hint
+	}
+	return fail.WithHint(err, "%s", hint)
 }
 
 // giveUp returns the step that removes the new member if it never started. etcd would otherwise refuse further

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Each goal in this file concerns one existing member, which the caller identifies by name or by hexadecimal id. The goal
+// Each goal in this file concerns one existing member, which the caller identifies as for [Observation.Named]. The goal
 // looks the member up once, when the cluster is first observed.
 
 // Promote returns the goal of turning a learner into a voter.
@@ -23,7 +23,7 @@ func (p promotion) resolve(o *Observation) (decider, error) {
 		return p, nil
 	}
 
-	m, err := o.named(p.who)
+	m, err := o.Named(p.who)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (r removal) resolve(o *Observation) (decider, error) {
 		return r, nil
 	}
 
-	m, err := o.named(r.who)
+	m, err := o.Named(r.who)
 	switch {
 	case err == nil:
 		r.id = m.ID
@@ -104,7 +104,7 @@ func (u update) resolve(o *Observation) (decider, error) {
 		return nil, err
 	}
 
-	m, err := o.named(u.who)
+	m, err := o.Named(u.who)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (t transfer) resolve(o *Observation) (decider, error) {
 		return t, nil
 	}
 
-	m, err := o.named(t.who)
+	m, err := o.Named(t.who)
 	if t.who == Best {
 		m = o.healthiest(anyMember)
 		if m == nil {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -9,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Replace returns the goal of replacing the old member with a new voter. The old argument is a name or a hexadecimal id.
+// Replace returns the goal of replacing the old member with a new voter. For the forms of old, see [Observation.Named].
 //
 // A healthy old voter is removed last. An unhealthy member is removed first, because it only reduces the fault tolerance.
 // A learner is also removed first, because it has no vote and etcd allows only one learner.
@@ -76,7 +77,8 @@ func (r replacement) resolve(o *Observation) (decider, error) {
 // member only if it does not answer or is corrupt. An m that answers but is behind may be the new member, promoted a
 // moment ago.
 func (r replacement) isOld(o *Observation, m *Member) bool {
-	if m.Name != r.old || m.Name != r.name {
+	isGivenByID := m.Name != r.old && !m.hasAddress(r.old)
+	if isGivenByID || m.Name != r.name {
 		return !o.isHealthy(m.ID)
 	}
 	return o.isDead(m)
@@ -95,19 +97,18 @@ func (r replacement) notes(o *Observation) []string {
 	return o.absenceNotes(r.old)
 }
 
-// findOld returns the member that r.old identifies, or nil. If two members have that name, it returns the member that
+// findOld returns the member that r.old identifies, or nil. If two members have that name or address, it returns the member that
 // does not have the new peer URLs.
 func (r replacement) findOld(o *Observation) (*Member, error) {
-	other := func(m *Member) bool { return m.Name == r.old && !sameURLs(m.PeerURLs, r.peerURLs) }
-	if len(r.peerURLs) > 0 && o.count(other) == 1 {
-		return o.find(other), nil
+	others := slices.DeleteFunc(o.matching(r.old), func(m *Member) bool { return sameURLs(m.PeerURLs, r.peerURLs) })
+	if len(others) == 1 {
+		return others[0], nil
 	}
 
-	m, err := o.named(r.old)
-	if err != nil && o.count(func(m *Member) bool { return m.Name == r.old }) == 0 {
+	if len(o.matching(r.old)) == 0 {
 		return nil, nil
 	}
-	return m, err
+	return o.Named(r.old)
 }
 
 // resume identifies the new member when an interrupted replacement has already removed the old member. If the caller gave

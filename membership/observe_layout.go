@@ -185,10 +185,14 @@ func (o *Observation) Layout() advice.Layout {
 	return advice.Hosts
 }
 
-// layoutOf returns how the named member is deployed. During a migration to an external etcd, only some members are stacked.
-func (o *Observation) layoutOf(name string) advice.Layout {
-	hasLostItsPod := o.has(func(m *Member) bool { return m.Name == name && m.hasLostItsPod })
-	if layout := o.Layout(); layout != advice.Nodes || o.isNode(name) || hasLostItsPod {
+// layoutOf returns how a member is deployed. During a migration to an external etcd, only some members are stacked.
+//
+// A member that never started gets [advice.ByHand]. Those commands do not use ssh, and the member's host may not exist.
+func (o *Observation) layoutOf(m *Member) advice.Layout {
+	switch layout := o.Layout(); {
+	case m.Name == "":
+		return advice.ByHand
+	case layout != advice.Nodes, o.isNode(m.Name), m.hasLostItsPod:
 		return layout
 	}
 	return advice.Hosts

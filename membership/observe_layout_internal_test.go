@@ -21,7 +21,11 @@ import (
 
 func TestNodeThatDiesWhileItJoinsIsRemovedAsANode(t *testing.T) {
 	o := &Observation{
-		Members: []Member{{Listed: Listed{ID: 1, Name: "cp1"}}, {Listed: Listed{ID: 2, Name: "cp2"}}},
+		HasQuorum: true, Leader: 1,
+		Members: []Member{
+			{Listed: Listed{ID: 1, Name: "cp1"}, Status: &Status{Leader: 1}, CaughtUp: true},
+			{Listed: Listed{ID: 2, Name: "cp2", Learner: true}},
+		},
 		nodes:   []string{"cp1"}, changingNodes: []string{"cp2"},
 	}
 	expect.Contains(t, o.downRemedy(o.Member(2)), "etcdha member remove cp2 --ssh --control-plane --gone=cp2")
@@ -75,7 +79,7 @@ func TestLayoutOfAMemberWithoutAPod(t *testing.T) {
 
 		o.findLostPods(t.Context(), nodeOfC{value: c.node})
 
-		expect.Equal(t, name, o.layoutOf("c"), c.want)
+		expect.Equal(t, name, o.layoutOf(&o.Members[2]), c.want)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -26,9 +25,9 @@ type Planned struct {
 	NoLock                error           // non-nil if the step needs the lock, but an alarm prevents locking
 	Warnings              []string        // drawbacks that do not prevent the step
 
-	keeps   func(quorum.Member) bool // reports whether the goal keeps a member; nil means always false
-	layout  func(name string) advice.Layout
-	restart bool // the member has to be restarted before the next step
+	seen    *Observation // the cluster before the first step of the plan, on which the user follows a remedy
+	goal    Goal         // nil if the plan was made from steps alone
+	restart bool         // the member has to be restarted before the next step
 }
 
 // Refused returns why the step must not be taken, or nil.
@@ -49,9 +48,11 @@ func (p Planned) Destructive() bool { return p.Step.Kind == quorum.Remove }
 // wait for a member ([quorum.Heal]) succeeds.
 func MakePlan(o *Observation, steps []Step) []Planned {
 	var plan []Planned
+	seen := o
 	for i, s := range steps {
 		s.ID = o.idOf(s)
 		p := evaluateStep(o, s)
+		p.seen = seen
 
 		o = o.After(s)
 		p.Step.ID = steps[i].ID // drop the simulated id of a new member
@@ -62,10 +63,34 @@ func MakePlan(o *Observation, steps []Step) []Planned {
 	return plan
 }
 
+// plan returns the evaluated steps to a goal.
+func (o *Observation) plan(g Goal) ([]Planned, error) {
+	steps, err := g.Steps(o)
+	if err != nil {
+		return nil, err
+	}
+
+	plan := MakePlan(o, steps)
+	for i := range plan {
+		plan[i].goal = g
+	}
+	return plan, nil
+}
+
+// firstRefused returns the first step of a plan that must not be taken.
+func firstRefused(plan []Planned) (_ Planned, found bool) {
+	for _, p := range plan {
+		if p.Refused() != nil {
+			return p, true
+		}
+	}
+	return Planned{}, false
+}
+
 // evaluateStep returns the effect of a step on the observed cluster, and whether it is refused.
 func evaluateStep(o *Observation, s Step) Planned {
 	state := o.State()
-	p := Planned{Step: s, Before: state.Count(), layout: o.layoutOf, restart: s.Kind == quorum.Update && len(state.Members) > 1}
+	p := Planned{Step: s, Before: state.Count(), seen: o, restart: s.Kind == quorum.Update && len(state.Members) > 1}
 	p.During = p.Before
 	if s.Kind == quorum.Heal {
 		return p
@@ -173,9 +198,10 @@ func Notes(g Goal, o *Observation) []string {
 	return nil
 }
 
-// keeps reports whether the goal keeps an existing member.
-func (g goal) keeps(m quorum.Member) bool {
-	d, ok := g.decider.(interface{ keeps(quorum.Member) bool })
+// keeps reports whether a goal keeps an existing member.
+func keeps(g Goal, m quorum.Member) bool {
+	known, _ := g.(goal)
+	d, ok := known.decider.(interface{ keeps(quorum.Member) bool })
 	return ok && d.keeps(m)
 }
 

@@ -1,10 +1,9 @@
 package membership
 
 import (
-	"cmp"
+	"errors"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -25,14 +24,8 @@ func (p Planned) Remedy() string {
 	switch {
 	case p.Refusal != nil && p.Refusal.Reason == quorum.NoQuorum:
 		return installer.Commands{}.NoQuorum()
-	case p.Refusal != nil && len(p.Refusal.Remedy) > 0:
-		var words []string
-		for _, s := range p.Refusal.Remedy {
-			words = append(words, p.describeRemedyStep(s))
-		}
-		return "first: " + strings.Join(words, "; then ")
 	case p.Refusal != nil:
-		return ""
+		return p.quorumRemedy()
 	case p.Hazard != nil:
 		return p.Hazard.Remedy
 	case p.NoLock != nil:
@@ -41,57 +34,110 @@ func (p Planned) Remedy() string {
 	return ""
 }
 
-func (p Planned) describeRemedyStep(s quorum.Step) string {
-	m, exists := p.Refusal.State.Member(s.ID)
-	name := s.ID.String()
-	if m.Name != "" {
-		name = shellQuote(m.Name)
+// quorumRemedy returns what has to happen before the planner accepts the goal of a step that would put quorum at risk.
+//
+// The user follows the advice on the cluster as it is, and not as it would be after the earlier steps of the plan. So each piece of
+// advice is tried there, and the goal is planned again on its result.
+func (p Planned) quorumRemedy() string {
+	var pieces []string
+
+	// Each member needs at most one piece of advice. One more piece may add a member.
+	for range len(p.seen.Members) + 1 {
+		piece, after := p.nextRemedy()
+		if piece != "" {
+			pieces = append(pieces, piece)
+		}
+		if after == nil || p.goal == nil {
+			break
+		}
+
+		plan, _ := after.plan(p.goal) // an invalid goal has no plan, and the command says why
+		var isRefused bool
+		p, isRefused = firstRefused(plan)
+		if !isRefused {
+			break
+		}
 	}
 
-	mayRecover := !m.Learner && !m.Corrupt && !m.Able()
+	if len(pieces) == 0 {
+		return ""
+	}
+	return "first: " + strings.Join(pieces, "; then ")
+}
+
+// nextRemedy returns the first piece of advice for a refused step, and the expected cluster after it. The cluster is nil if no
+// further advice can follow.
+func (p Planned) nextRemedy() (string, *Observation) {
+	if p.Refusal == nil {
+		return p.Remedy(), nil
+	}
+	if len(p.Refusal.Remedy) == 0 {
+		return "", nil
+	}
+
+	o := p.seen
+	s := p.Refusal.Remedy[0]
+	m := o.member(s.ID)
 	switch {
 	case s.Kind == quorum.AddLearner:
-		return "add another member"
-	case s.Kind == quorum.Heal && exists:
-		return "let " + name + " run and catch up"
+		return o.follow("add a voter: ", o.proposeAdd())
+	case m == nil:
+		return "", nil
 	case s.Kind == quorum.Heal:
-		return "let it run and catch up"
-	case !exists:
-		return string(s.Kind) + " it"
-	case s.Kind == quorum.Remove && mayRecover:
-		return p.unhealthyVoterRemedy(m, name)
-	case s.Kind == quorum.Remove:
-		return p.layoutOf(m).Remove(cmp.Or(m.Name, name))
+		return "let " + shellQuote(m.Label()) + " run and catch up", o.After(o.step(quorum.Heal, m))
+	case s.Kind == quorum.Promote:
+		return o.follow("", proposePromote(m))
+	case s.Kind == quorum.MoveLeader:
+		return o.follow("", proposeMoveLeader(m))
+	case m.Learner, o.isCorrupt(m):
+		return o.follow("", o.proposeRemove(m))
 	}
-	return advice.ByHand.Line(advice.Change{Verb: string(s.Kind), Names: []string{cmp.Or(m.Name, name)}})
+	return p.unhealthyVoterRemedy(m)
 }
 
-// layoutOf returns how m is deployed, which determines the commands to suggest for m. For a member that never started, it
-// returns [advice.ByHand]. Those commands do not use ssh, which matters because the member's host may not exist.
-func (p Planned) layoutOf(m quorum.Member) advice.Layout {
-	if p.layout == nil || m.Name == "" {
-		return advice.ByHand
+// follow returns the line of a proposal after some words, and the expected cluster. If the planner refuses the proposal for a reason
+// other than quorum, it returns the remedy for that reason instead.
+func (o *Observation) follow(words string, p proposal) (string, *Observation) {
+	after, err := o.try(p)
+	if err == nil {
+		return words + p.line, after
 	}
-	return p.layout(m.Name)
+
+	if refused, ok := errors.AsType[*refusedError](err); ok && refused.step.Refusal == nil {
+		return refused.step.Remedy(), nil
+	}
+	return fail.Hint(err), nil
 }
 
-// unhealthyVoterRemedy returns the advice for an unhealthy voter that blocks a step.
+// unhealthyVoterRemedy returns the advice for an unhealthy voter that blocks a step, and the expected cluster after it.
 //
 // It first suggests starting the voter, which may only be rebooting and would lose its data in a removal. It never
 // suggests replacing a voter that answers, because the replace command would just wait for that voter.
-func (p Planned) unhealthyVoterRemedy(m quorum.Member, name string) string {
-	back := "start " + name
-	if m.Answers {
-		back = "let " + name + " catch up"
+func (p Planned) unhealthyVoterRemedy(m *Member) (string, *Observation) {
+	o := p.seen
+	voter, _ := o.State().Member(m.ID)
+	isKept := keeps(p.goal, voter)
+	healed := o.After(o.step(quorum.Heal, m))
+
+	back := "start " + shellQuote(m.Label())
+	if m.Status != nil {
+		back = "let " + shellQuote(m.Label()) + " catch up"
 	}
 
-	switch kept := p.keeps != nil && p.keeps(m); {
-	case kept && m.Answers:
-		return back
-	case kept:
-		return back + ", or replace it: " + p.layoutOf(m).Rebuild(cmp.Or(m.Name, name), nil)
+	rebuild := o.proposeRebuild(m, nil)
+	switch {
+	case isKept && m.Status != nil:
+		return back, healed
+	case isKept && o.accepts(rebuild):
+		return back + ", or replace it: " + rebuild.line, healed
 	}
-	return back + "; if it is gone for good: " + p.layoutOf(m).RemoveLost(cmp.Or(m.Name, name))
+
+	removal := o.proposeRemoveLost(m)
+	removed, err := o.try(removal)
+	if err != nil {
+		return back, healed
+	}
+	return back + "; if it is gone for good: " + removal.line, removed
 }
 
 // warnings returns the drawbacks of a safe step. It warns of an even number of voters only for the last step, because

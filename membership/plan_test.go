@@ -8,10 +8,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
-	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 // A plan has the quorum before, during and after each step, its warnings, and the step at which it would end.
@@ -125,22 +126,24 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 // A voter that is down may only be rebooting, so the remedy is to start it. A voter that answers need not be
 // started.
 func TestRemedyStartsMembersFirst(t *testing.T) {
-	for want, m := range map[string]quorum.Member{
-		"first: start m3; if it is gone for good: etcdha member remove m3":        {Started: true},
-		"first: let m3 catch up; if it is gone for good: etcdha member remove m3": {Started: true, Answers: true},
-		"first: etcdha member remove m3":                                          {Started: true, Answers: true, CaughtUp: true, Corrupt: true},
+	for condition, want := range map[string]string{
+		"stopped": "first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
+		"lagging": "first: let m3 catch up; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
+		"corrupt": "first: etcdha member remove m3 --ssh",
 	} {
-		m.ID, m.Name = 3, "m3"
-		refusal := &quorum.Refusal{
-			Step: quorum.Step{Kind: quorum.AddLearner}, Reason: quorum.VoterDown, Members: []quorum.ID{3},
-			Remedy: []quorum.Step{{Kind: quorum.Remove, ID: 3}}, State: quorum.State{Members: []quorum.Member{m}},
-		}
-		p := membership.Planned{Refusal: refusal}
-		if got := p.Remedy(); got != want {
-			t.Errorf("remedy %q, want %q", got, want)
-		}
-		if got := p.Keeping().Remedy(); m.Answers && strings.Contains(got, "replace") {
-			t.Errorf("%q, but a member that answers would not be replaced", got)
-		}
+		c := membershiptest.New(t, "m1 leader\nm2\nm4\nm3 "+condition)
+
+		_, err := newOperator(c, c).Run(t.Context(), membership.Add("m5", []string{url(5)}, true))
+
+		expect.Equal(t, condition, fail.Hint(err), want)
 	}
+}
+
+// No member can be added while another voter is down, so replacing one of two lost voters begins with removing the other.
+func TestTwoOfFiveAreLost(t *testing.T) {
+	c := membershiptest.New(t, "m1 leader\nm2\nm3\nm4 stopped\nm5 stopped")
+
+	_, err := newOperator(c, c).Run(t.Context(), membership.Replace("m4", "n4", []string{url(9)}))
+
+	expect.Equal(t, "hint", fail.Hint(err), "first: start m5; if it is gone for good: etcdha member remove m5 --ssh --gone=m5")
 }

@@ -65,7 +65,7 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 
 	var cluster []string
 	for _, m := range o.Listed() {
-		label := m.Name
+		label := o.uniqueName(m)
 		if m.ID == n.ID {
 			label = n.Name
 			n.PeerURLs = m.PeerURLs
@@ -104,6 +104,15 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 	}
 
 	return n
+}
+
+// uniqueName returns the name of another member for --initial-cluster, or its id if the name is missing or shared. etcd would
+// take the URLs of one name for a single member, and exit. A joining member matches the other members by URL alone.
+func (o *Observation) uniqueName(m *Member) string {
+	if len(o.matching(m.Name)) != 1 {
+		return m.ID.String()
+	}
+	return m.Name
 }
 
 // RunningMember returns the settings of a member that has started before, so that its unit or manifest can be written again.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
@@ -306,5 +305,5 @@ func (o *Observation) checkOutage(m *Member, action string) (warning string, err
 			m.Label(), action), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),
-		"add a voter first: %s", o.Layout().Add(advice.NewHost))
+		"add a voter first: %s", o.addVoterRemedy())
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coreos/go-semver/semver"
+
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -238,8 +240,7 @@ func losesLearner(version string) bool {
 	return olderThan(version, 3, 5, 31) || !olderThan(version, 3, 6, 0) && olderThan(version, 3, 6, 12)
 }
 
-func olderThan(version string, major, minor, patch int) bool {
-	var v [3]int
-	_, _ = fmt.Sscanf(version, "%d.%d.%d", &v[0], &v[1], &v[2])
-	return slices.Compare(v[:], []int{major, minor, patch}) < 0
+func olderThan(version string, major, minor, patch int64) bool {
+	v, err := semver.NewVersion(version)
+	return err != nil || v.LessThan(semver.Version{Major: major, Minor: minor, Patch: patch})
 }

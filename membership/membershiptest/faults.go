@@ -63,6 +63,9 @@ func (c *Cluster) Lag(name string, entries uint64) {
 	})
 }
 
+// EndLag lets a member catch up.
+func (c *Cluster) EndLag(name string) { c.with(name, func(n *node) { n.lagging = false }) }
+
 // Slow sets the latency that a member reports.
 func (c *Cluster) Slow(name string, latency time.Duration) {
 	c.with(name, func(n *node) { n.latency = latency })

@@ -169,9 +169,14 @@ func withoutMember(o *membership.Observation, m *membership.Member) (after *memb
 func idsOf(o *membership.Observation, state quorum.State, names []string) ([]quorum.ID, error) {
 	var ids []quorum.ID
 	for _, name := range names {
-		i := slices.IndexFunc(state.Members, func(m quorum.Member) bool { return m.Name == name || m.ID.String() == name })
+		m, err := o.Named(name)
+		if err == nil {
+			ids = append(ids, m.ID)
+			continue
+		}
+
+		i := slices.IndexFunc(state.Members, func(added quorum.Member) bool { return added.Name == name && o.Member(added.ID) == nil })
 		if i < 0 {
-			_, err := o.Named(name)
 			return nil, err
 		}
 		ids = append(ids, state.Members[i].ID)

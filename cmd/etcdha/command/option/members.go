@@ -218,8 +218,13 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 		if slices.Contains(new, name) {
 			continue
 		}
-		if _, err := o.Named(name); err != nil {
+
+		m, err := o.Named(name)
+		if err != nil {
 			return fmt.Errorf("--zone: %w", err)
+		}
+		if m.Name != name {
+			return fail.Usagef("--zone takes the name of a member, and %s is not the name of %s", name, m.Label())
 		}
 	}
 	return nil
