@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,6 +46,7 @@ type StartedMember struct {
 	// The following fields are set only by [Template.NewMember].
 	inEnvironment           []flag
 	variables, directives   []string
+	program                 string
 	hostname, modelHostname string
 }
 
@@ -284,7 +286,7 @@ func (n StartedMember) commandLine() string {
 func (n StartedMember) unit() string {
 	flags, variables := n.portableSettings()
 
-	words := []string{"/usr/local/bin/etcd"}
+	words := []string{systemdunit.Quote(cmp.Or(n.program, "/usr/local/bin/etcd"))}
 	for _, f := range flags {
 		words = append(words, systemdunit.Quote(f))
 	}

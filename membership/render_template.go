@@ -87,6 +87,7 @@ type Template struct {
 	// caller must create their directories.
 	IsUnit bool
 
+	Program    string   // the path of the etcd binary in a unit; "" for the usual one
 	Directives []string // NAME=VALUE lines for the [Service] section of a unit
 
 	// Hostname and NewHostname are the host names of the existing and the new member. If both are set, NewHostname
@@ -127,6 +128,7 @@ func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerUR
 		n.copiedFlags = append(n.copiedFlags, flag{logOutputs, files})
 	}
 
+	n.program = t.Program
 	n.directives = t.Directives
 	n.variables = slices.Clone(t.Variables)
 	t.moveToEnvironment(&n)

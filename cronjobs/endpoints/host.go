@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -50,15 +49,14 @@ func Fit(f *config.File, isOfService bool) {
 
 // fit adapts one cluster to the host. isDeclared is true if the configuration names this cluster as the host's own cluster.
 func (n node) fit(c *config.Cluster, isDeclared bool) {
-	// Kubespray names the client certificate after the host, so the configured file may exist only on another host.
-	hasSameCA := c.CACert != "" && c.CACert == n.client.CACert
-	if hasSameCA && filepath.Dir(c.Cert) == filepath.Dir(n.client.Cert) && isMissing(c.Cert) {
+	if isMissing(c.Cert) && host.IsSubstitute(n.client, etcdclient.Config{CACert: c.CACert, Cert: c.Cert}) {
 		c.Cert = n.client.Cert
 		c.Key = n.client.Key
 	}
 
 	// If the configuration declares this cluster as the host's own, the same CA is enough and the endpoints may differ. A
 	// recovery onto new hosts changes every address.
+	hasSameCA := c.CACert != "" && c.CACert == n.client.CACert
 	c.OfHost = n.uses(c.Endpoints) || isDeclared && hasSameCA
 
 	isExternal := !n.runsEtcd && !slices.ContainsFunc(n.client.Endpoints, host.IsLocal)

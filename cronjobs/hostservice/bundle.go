@@ -25,6 +25,7 @@ type Bundle struct {
 	Files    map[string][]byte    // contents by path, relative to the configuration directory
 	Modified map[string]time.Time // modification time of each file
 	Clusters map[string]sentCluster
+	Program  string // the [ProgramPath] of the sending host
 
 	// IsQuiet means that the receiving host sends no test event to the webhooks, because nobody expects one.
 	IsQuiet bool
@@ -41,6 +42,7 @@ type sentCluster struct {
 // directory are skipped.
 func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 	in := &Bundle{Files: map[string][]byte{}, Modified: map[string]time.Time{}, Clusters: map[string]sentCluster{}}
+	in.Program = ProgramPath()
 	dir := filepath.Dir(f.Path)
 
 	refs := slices.Clone(f.References())

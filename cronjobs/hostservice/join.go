@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,9 +21,6 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
-
-// installedProgram is the path where the binary is installed on a host that does not have etcdha yet.
-const installedProgram = "/usr/local/bin/etcdha"
 
 // Join installs a bundle from another host on this host, and starts the service. All safety checks run before the first change.
 //
@@ -39,7 +35,7 @@ func (s *Installer) Join(ctx context.Context, in *Bundle, tempDir string, prove 
 		return err
 	}
 
-	if err := s.installProgram(ctx); err != nil {
+	if err := s.installProgram(ctx, in.Program); err != nil {
 		return err
 	}
 	if err := s.tryChanges(changes, prove); err != nil {
@@ -221,29 +217,6 @@ func checkAddresses(ctx context.Context, name string) error {
 					"Set it to a loopback URL, or remove it so that each daemon finds its own member")
 		}
 	}
-	return nil
-}
-
-// installProgram installs the running binary if this host does not have etcdha yet. An existing binary must have the
-// same version. It is never replaced, because a package may own it.
-func (s *Installer) installProgram(ctx context.Context) error {
-	if found, err := exec.LookPath(cmp.Or(programOf(LoadUnit()), "etcdha")); err == nil {
-		s.Program = found
-		return s.checkVersion(ctx, found)
-	}
-
-	self, err := os.Open(s.Program)
-	if err != nil {
-		return err
-	}
-	defer self.Close()
-
-	s.Program = cmp.Or(programOf(LoadUnit()), installedProgram)
-	if err := replaceFile(s.Program, self, 0o755); err != nil {
-		return fail.WithHint(err, "install etcdha there: docs/install.md")
-	}
-
-	s.ok("program", "%s is installed", s.Program)
 	return nil
 }
 

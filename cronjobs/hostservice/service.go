@@ -149,7 +149,7 @@ func programOf(unit *systemdunit.Service) string {
 	}
 
 	commands, _ := unit.Commands() // systemd itself reports invalid command lines
-	if len(commands) == 0 || filepath.Base(commands[0].Program) != "etcdha" {
+	if len(commands) == 0 || filepath.Base(commands[0].Program) != programName {
 		return ""
 	}
 	return commands[0].Program

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/rpc"
 	"os"
 	"os/exec"
@@ -107,28 +106,16 @@ func Dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 		"%s\nif your key is in an agent, use: sudo --preserve-env=SSH_AUTH_SOCK etcdha", fail.Hint(callerErr))
 }
 
-// HasSSHD reports whether an SSH server answers a direct connection to d, without a jump host. RFC 4253, section 4.2,
-// defines the server's greeting.
-func HasSSHD(ctx context.Context, d Destination) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(d.Host, cmp.Or(d.Port, "22")))
-	if err != nil {
-		return false
-	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-
-	greeting, _ := io.ReadAll(io.LimitReader(conn, 4))
-	return string(greeting) == "SSH-"
-}
+// printServiceProgram is a command that prints where the etcdha service has its binary, which need not be in the PATH of ssh. It reads
+// the unit that etcdha init writes, because a login must not depend on an answer from systemd.
+const printServiceProgram = `sed -n 's/^ExecStart="\(.*\)" daemon .*/\1/p' /etc/systemd/system/etcdha.service 2>/dev/null`
 
 // dial makes one login attempt. It runs the host's own etcdha if the version matches, and otherwise copies the program to
 // the host.
 func dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
-	script := fmt.Sprintf(`for e in "$(command -v etcdha)" /usr/local/bin/etcdha; do `+
+	script := fmt.Sprintf(`for e in "$(command -v etcdha)" /usr/local/bin/etcdha "$(%s)"; do `+
 		`[ "$("$e" version 2>/dev/null)" = %s ] && exec $s "$e" %s; done; report %s $(uname -sm)`,
-		text.Quote(p.Version), p.Argument, statusMissing)
+		printServiceProgram, text.Quote(p.Version), p.Argument, statusMissing)
 	if d.Host == "" {
 		script = "exec $s " + text.Quote(p.File) + " " + p.Argument
 	}
@@ -219,7 +206,8 @@ func (d Destination) loginError(status, lastOutput string) error {
 	}
 
 	return fail.WithHint(errors.New(cmp.Or(lastOutput, "the login session ended without an error message")),
-		"if the host is off, start it\ncheck that you can log in without a prompt: ssh %s true\n"+
+		"check that you can log in without a prompt; ssh says why if you cannot: ssh %s true\n"+
+			"a host that was installed again has a new key: verify it, and remove the old one from known_hosts with ssh-keygen -R\n"+
 			"for another user or port, name the host as USER@%s:PORT (in recover and init, with --hosts)",
 		strings.Join(d.arguments(), " "), d.Host)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -181,3 +182,10 @@ func LoopbackURL(cluster, member uint64) string {
 
 // IsNotHTTPS reports whether an endpoint lacks the scheme https.
 func IsNotHTTPS(endpoint string) bool { return !strings.HasPrefix(endpoint, "https://") }
+
+// IsSubstitute reports whether the certificate of a host's own connection stands in for a configured certificate that the host lacks.
+// Kubespray, for example, names each client certificate after its host.
+func IsSubstitute(own, configured etcdclient.Config) bool {
+	hasSameCA := configured.CACert != "" && configured.CACert == own.CACert
+	return hasSameCA && filepath.Dir(configured.Cert) == filepath.Dir(own.Cert)
+}

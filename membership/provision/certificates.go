@@ -41,7 +41,8 @@ type Certificate struct {
 	CertFile, KeyFile string
 	URLs              []string // the URLs at which etcd presents the certificate
 	ServesClients     bool
-	IsOptional        bool // etcd can run without this certificate
+	IsOptional        bool // the new host can do without this certificate
+	IsOfClient        bool // etcd itself does not read the files
 
 	// Like is the certificate chain of the existing member whose setup is copied. CAs are the CAs that the existing member trusts.
 	// Both are in PEM.
@@ -123,10 +124,17 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	return x509.MarshalPKIXPublicKey(key.Public())
 }
 
-// keysOfCA returns the files on this host that have the names that kubeadm or cfssl gives to a CA key. It searches the
-// directories that hold these CA certificates: the given caFiles, kubeadm's etcd CA, and the CA with which this host
-// connects to etcd. If a certificate is a symbolic link, it also searches next to the link's target.
+// keysOfCA returns the files beside [placesOfCA] that have the names that kubeadm or cfssl gives to a CA key.
 func keysOfCA(caFiles ...string) (keys []string) {
+	for _, cert := range placesOfCA(caFiles...) {
+		keys = slices.Concat(keys, host.KeysOfCA(cert), host.KeysOfCA(filepath.Join(filepath.Dir(cert), "ca")))
+	}
+	return keys
+}
+
+// placesOfCA returns the CA certificates beside which a key may be: the given caFiles, kubeadm's etcd CA, and the CA with which this
+// host connects to etcd. If a certificate is a symbolic link, the result also has the link's target.
+func placesOfCA(caFiles ...string) (places []string) {
 	own, _ := host.OwnConnection()
 	for _, name := range append(caFiles, filepath.Join(host.CertificatesDir(), "etcd/ca.crt"), own.CACert) {
 		if !filepath.IsAbs(name) {
@@ -135,11 +143,9 @@ func keysOfCA(caFiles ...string) (keys []string) {
 
 		// Ignore the error if the certificate is missing. The CA's key may still be in the certificate's directory.
 		target, _ := filepath.EvalSymlinks(name)
-		for _, cert := range []string{name, cmp.Or(target, name)} {
-			keys = slices.Concat(keys, host.KeysOfCA(cert), host.KeysOfCA(filepath.Join(filepath.Dir(cert), "ca")))
-		}
+		places = append(places, name, cmp.Or(target, name))
 	}
-	return keys
+	return places
 }
 
 // issuer returns the certificate and key of the CA that signed [Certificate.Like]. It returns nil if this host lacks the key.
@@ -163,11 +169,6 @@ func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
 		}
 	}
 	return nil, nil
-}
-
-func (*Local) canSign(_ context.Context, c Certificate) (bool, error) {
-	ca, _ := c.issuer()
-	return ca != nil, nil
 }
 
 // sign issues a certificate for [Certificate.PublicKey] and returns its chain. The certificate has the same lifetime as

@@ -3,9 +3,9 @@ package provision
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
@@ -47,7 +48,7 @@ type Report struct {
 	Servers   []string // the etcd servers of the host's kube-apiserver; nil if there is no apiserver
 	IsStacked bool     // the apiserver uses only the etcd static pod on this host
 
-	Etcdha     string   // the output of "etcdha version"; "" if etcdha is not installed
+	Program    string   // see [Service.Program]
 	Clusters   int      // the number of clusters in the etcdha service's configuration
 	Secrets    []string // the SHA-256 of each secret file of the etcdha service
 	HasService bool     // the etcdha service is enabled
@@ -55,14 +56,29 @@ type Report struct {
 	KeptPaths  []string // the paths in [Service.Files], apart from those in the service's own directory
 	KeptCAKey  string   // the file in CAKeys that the host's backups include, or ""
 
+	ServiceClients    []ServiceClient
 	HasPostponedAudit bool // see [Service.ScheduleAudit]
 
 	Unfinished []unfinished.Work
 }
 
-// Has reports whether a name or an address resolves to the host.
+// Has reports whether a name or an address is the host's, or that of the member whose data the host has.
 func (r Report) Has(ctx context.Context, address string) bool {
-	return host.IsAt(ctx, "ssh://"+net.JoinHostPort(address, "22"), r.Addresses)
+	identity := host.Identity{Addresses: r.Addresses}
+	if r.Etcd.Owner.Member != 0 && r.Etcd.CanListen {
+		identity.PeerURLs = etcdflags.Values(r.Etcd.Flags, "initial-advertise-peer-urls")
+	}
+	return identity.IsAt(ctx, address)
+}
+
+// CheckReached returns an error unless a login to a destination has led to the host with the given address. A name can lead to
+// another host, even to one of another cluster.
+func (r Report) CheckReached(ctx context.Context, d remote.Destination, address string) error {
+	if d.Host == address || r.Has(ctx, address) {
+		return nil
+	}
+	return fail.WithHint(fmt.Errorf("ssh %s leads to %s, which has neither the address %s nor its member", d, r.Name, address),
+		"name the host by that address, or correct the name in DNS or in your ssh configuration")
 }
 
 // Etcd describes the main etcd instance of a host.
@@ -71,6 +87,7 @@ type Etcd struct {
 	Flags      []string
 	Version    string        // the etcd version at the next start; "" if unknown
 	Owner      datadir.Owner // the cluster and member that own the data; zero if there is no data
+	CanListen  bool          // the host has the addresses at which etcd listens; a clone or a moved host may lack them
 	NeedsGuard bool
 	IsPod      bool
 	Program    string // see [etcdflags.Setup.Program]
@@ -93,7 +110,6 @@ func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) 
 	r.Arch = runtime.GOARCH
 	r.Etcd = localEtcd()
 	r.Kernel, _ = output(ctx, "uname", "-r")
-	r.Etcdha, _ = output(ctx, "etcdha", "version")
 	r.Kubeadm, _ = kubeadm.Version(ctx)
 	r.PeerURLs, _ = host.PeerURLLike(near)
 	r.Name, _ = os.Hostname()
@@ -109,6 +125,9 @@ func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) 
 
 	r.OtherPods = otherPods()
 
+	own, _ := host.OwnConnection()
+	r.ServiceClients = l.Service.ownClients(own)
+	r.Program = l.Service.Program
 	r.Clusters = l.Service.Clusters
 	r.Secrets = slices.Collect(maps.Values(l.Service.secrets()))
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
@@ -130,6 +149,7 @@ func localEtcd() Etcd {
 	e := Etcd{
 		File: setup.Path, Flags: onHost(setup.Flags, setup.OnHost), Version: setup.Server().Version, Owner: setup.Owner(),
 		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err), IsPod: setup.Image != "", Program: setup.Program(),
+		CanListen: host.CheckAddresses(setup) == nil,
 	}
 	e.Unmanageable = remote.NewFailure(host.CheckManageable(setup))
 	if setup.Installer != nil {

@@ -23,7 +23,7 @@ import (
 
 // Tests change these paths.
 var (
-	// Program is the path of the etcd binary in a systemd unit that etcdha generates.
+	// Program is the usual path of the etcd binary, on a host and in an image.
 	Program = "/usr/local/bin/etcd"
 
 	// PendingProgram is the path at which [Install] expects the copied etcd binary, if the host needs a copy.
@@ -71,6 +71,11 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	}
 	if err := checkDiskSpace(ctx, data, m.DBSize); err != nil {
 		return needs, err
+	}
+
+	if needs.Program && host.IsOnReadOnlyDisk(m.Binary) {
+		return needs, fail.WithHint(fmt.Errorf("cannot install etcd as %s: the file system is read-only", m.Binary),
+			"install etcd in a writable directory of that host, such as /opt/bin, write a unit for the new member there, and repeat the command")
 	}
 
 	err := m.checkFiles()
@@ -126,6 +131,11 @@ func errOtherData(dir string) error {
 func (m Member) lacksProgram() bool {
 	sum, _ := sumOf(m.Binary) // the binary may be missing
 	return m.Binary != "" && sum != m.ProgramSum
+}
+
+// placeEtcd returns the path of the etcd binary for a unit that etcdha generates. like is [Model.Installed].
+func (*Local) placeEtcd(_ context.Context, like string) (string, error) {
+	return host.PlaceProgram("etcd", like)
 }
 
 // checkDiskSpace returns an error if dir lacks the space for a db of dbSize bytes and its WAL. dir need not exist yet.

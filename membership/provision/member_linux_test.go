@@ -115,10 +115,10 @@ func TestOnlyAHostWithTheKeyOfTheCASigns(t *testing.T) {
 			KeyFile: "/etc/etcd/m2/peer.key", Like: []byte(read(t, pki+"/peer.crt")), CAs: []byte(read(t, ca.File)), CAFile: ca.File,
 		}
 		c.PublicKey = do(m, provision.MakeKey, c)
-		expectEqual(t, "with the key", do(m, provision.CanSign, c), true)
+		expectEqual(t, "with the key", do(m, provision.CanSign, c).IsFound, true)
 
 		newCA(t, "/etc/other").WriteKey(t, pki+"/ca.key")
-		expectEqual(t, "with the key of another CA", do(m, provision.CanSign, c), false)
+		expectEqual(t, "with the key of another CA", do(m, provision.CanSign, c).IsFound, false)
 		refusal(m, provision.Sign, c, "the key of the CA is gone")
 	})
 }
@@ -131,7 +131,7 @@ func TestCAOfThePeersSignsForClientsWithoutOne(t *testing.T) {
 			"cert-file": []byte(read(t, pki+"/server.crt")), "peer-trusted-ca-file": []byte(read(t, ca.File)),
 		}}
 		c := model.MemberWith(provision.Setup{Flags: flags}, []string{"m2"}, nil).Certificates[0]
-		expectEqual(t, "can sign", do(m, provision.CanSign, c), true)
+		expectEqual(t, "can sign", do(m, provision.CanSign, c).IsFound, true)
 	})
 }
 
@@ -173,7 +173,7 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 			},
 			User:         "etcd",
 			UID:          400,
-			Certificates: []provision.Certificate{{KeyFile: "/etc/etcd/peer.key"}, {KeyFile: "/etc/etcd/client.key", IsOptional: true}},
+			Certificates: []provision.Certificate{{KeyFile: "/etc/etcd/peer.key"}, {KeyFile: "/etc/etcd/client.key", IsOfClient: true}},
 		}
 		const reload = "systemctl daemon-reload"
 

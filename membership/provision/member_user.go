@@ -20,6 +20,28 @@ func (m Member) withOwnUser(ctx context.Context) Member {
 	return m
 }
 
+// AccountsForUnit returns the user and the group for a unit that etcdha generates, or "" for root.
+//
+// An id has no name if only a container's image knows the account. systemd does not start a unit with such an id, so the new host
+// gets an account with the usual name.
+func (m *Model) AccountsForUnit() (user, group string) {
+	if m.Image != "" || m.User == "" {
+		return "", ""
+	}
+
+	user, group = m.User, m.Group
+	if isID(user) {
+		user = "etcd"
+	}
+	if isID(group) {
+		group = user
+	}
+	return user, group
+}
+
+// isID reports whether an account is given by its number.
+func isID(account string) bool { return account != "" && strings.Trim(account, "0123456789") == "" }
+
 func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
 
 // missingAccounts returns the etcd user and group that must be created. A result is "" if the account exists or is a numeric id.
@@ -28,7 +50,7 @@ func (m Member) missingAccounts(ctx context.Context) (user, group string) {
 		return "", ""
 	}
 	isMissing := func(database, name string) bool {
-		return strings.Trim(name, "0123456789") != "" && run(ctx, "getent", database, name) != nil
+		return name != "" && !isID(name) && run(ctx, "getent", database, name) != nil
 	}
 
 	if isMissing("passwd", m.User) {
@@ -70,7 +92,7 @@ func idFlag(ctx context.Context, database, flag string, id uint64) []string {
 // keysForUser returns the key files that must be given to the etcd user. It omits keys that another program may also use.
 func (m Member) keysForUser(ctx context.Context) (keys []string) {
 	for _, c := range m.Certificates {
-		if m.isRoot() || c.IsOptional || slices.Contains(keys, c.KeyFile) {
+		if m.isRoot() || c.IsOfClient || slices.Contains(keys, c.KeyFile) {
 			continue
 		}
 

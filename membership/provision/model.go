@@ -35,6 +35,9 @@ type Model struct {
 	// the client URLs of several members.
 	PeerURLs, SharedHosts []string
 
+	// ServiceClients is set by the caller, if the new host gets a copy of the etcdha service.
+	ServiceClients []ServiceClient
+
 	Running     []string // all settings of the running etcd process
 	Flags       []string // the running settings, with container paths translated to host paths
 	CommandLine []string
@@ -42,6 +45,7 @@ type Model struct {
 
 	Image       string // "" unless etcd runs as a static pod
 	Program     string // a path to the running binary on the member's host
+	Installed   string // where the host has that binary; "" if only a container has it
 	ProgramSum  string
 	User, Group string // "" for root
 	UID, GID    uint64 // the effective ids of the process
@@ -75,6 +79,7 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	m.Flags = onHost(flags, func(name string) string { return pathOnHost(setup, pid, name) })
 	m.Image = setup.Image
 	m.Program = programOf(pid)
+	m.Installed = installedPath(m.Program)
 	m.Hostname, _ = os.Hostname()
 	m.Name, _ = etcdflags.Value(flags, "name")
 
@@ -91,6 +96,17 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	m.Group = nameOf(ctx, "group", m.GID)
 	m.readFiles(setup, accountOf(pid, m.UID, m.GID))
 	return m, m.readPublic()
+}
+
+// installedPath returns the path on this host of a running binary, or "". exe is its link in /proc.
+func installedPath(exe string) string {
+	name, _ := os.Readlink(exe) // after an error, the comparison fails
+	running, _ := os.Stat(exe)
+	installed, _ := os.Stat(name)
+	if !os.SameFile(running, installed) {
+		return ""
+	}
+	return name
 }
 
 // pathOnHost converts a path of a member's process to the path on the host, or returns "". The mounts of the process decide if
@@ -209,6 +225,7 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 			c := Certificate{CertFile: certFile, KeyFile: keyFile, Like: m.Public[kind], CAs: m.Public[ca], Own: own, Others: others}
 			c.CAFile, _ = etcdflags.Value(m.Flags, ca)
 			c.IsOptional = kind == healthcheck
+			c.IsOfClient = kind == healthcheck
 			_, c.KeepsName = etcdflags.Value(flags, "peer-cert-allowed-cn")
 			i = len(n.Certificates)
 			n.Certificates = append(n.Certificates, c)
@@ -234,5 +251,6 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 	if file := healthcheckFile(flags); len(m.Public[healthcheck]) > 0 && filepath.IsAbs(file) {
 		add(healthcheck, file+".crt", file+".key")
 	}
+	n.addServiceClients(m, own, others)
 	return n
 }

@@ -51,6 +51,8 @@ var (
 	PlanNodeFiles  = declare("plan-node-files", (*Local).planNodeFiles)
 	FindPodsNaming = declare("find-pods-naming", (*Local).findPodsNaming)
 	FindMissing    = declare("find-missing", (*Local).findMissing)
+	FindEtcdha     = declare("find-etcdha", (*Local).findEtcdha)
+	PlaceEtcd      = declare("place-etcd", (*Local).placeEtcd)
 	ProbeAPI       = declare("probe-api", (*Local).probeAPI)
 )
 
@@ -125,6 +127,12 @@ type Service struct {
 	StoreDirs []string            // the backup stores that are directories
 	Files     []string            // the paths and presets of the host files that backups include
 	Clients   []etcdclient.Config // the service's connections to etcd
+
+	// Program is where this host has the etcdha that the service runs, or "".
+	Program string
+
+	// LocateProgram returns the path of the etcdha that a copy of another host's service would run here. like is that host's Program.
+	LocateProgram func(like string) (string, error)
 
 	// SetEndpoints updates the etcd endpoints in the configuration, and reports whether they changed.
 	SetEndpoints func(removed, current []string) (bool, error)

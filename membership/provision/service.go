@@ -53,6 +53,16 @@ func (*Local) findMissing(_ context.Context, paths []string) ([]string, error) {
 	return host.MissingFiles(paths), nil
 }
 
+// findEtcdha returns the output of "etcdha version" for the binary that a copied service would run, or "" if the host gets a copy.
+// It returns an error if the host has no place for a copy. like is the [Report.Program] of the host whose service is copied.
+func (l *Local) findEtcdha(ctx context.Context, like string) (version string, _ error) {
+	program, err := l.Service.LocateProgram(like)
+	if err == nil {
+		version, _ = output(ctx, program, "version") // the file may be missing
+	}
+	return version, err
+}
+
 // secrets returns the SHA-256 of each file in the service's directory, by path. It omits the configuration file.
 func (s Service) secrets() map[string]string {
 	sums := make(map[string]string)

@@ -1,8 +1,10 @@
 package provision
 
 import (
+	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 )
 
@@ -26,4 +28,14 @@ func JoinService(installation []byte) remote.Request {
 		Environment: remote.Environment{Files: map[string][]byte{InstallationVariable: installation}},
 		Limit:       joinServiceLimit,
 	}
+}
+
+// CheckHostName returns an error if a host cannot run a copy of the service, because one of the other hosts has its host name. label
+// identifies the host in the message.
+func CheckHostName(label, name string, others []string) error {
+	if !slices.Contains(others, name) {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("%s has the host name %s, as another host has, so their daemons would count as one", label, name),
+		"give it a name of its own; run there: hostnamectl set-hostname NAME")
 }

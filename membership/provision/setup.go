@@ -36,6 +36,9 @@ type Newcomer struct {
 	Model      Model
 	KeepsOwn   bool // the host keeps its existing unit or manifest
 	IsOnlyHeir bool // all existing members will be removed
+
+	// IsBehindNAT means that the host has the address of PeerURLs on no interface, so etcd cannot listen there.
+	IsBehindNAT bool
 }
 
 // A SetupPlan lists the files that a new member's host will receive. Its flags use host paths, even if etcd runs in a container.

@@ -160,8 +160,9 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
 	peer := hostOf(n.PeerURLs)
 	isAny := net.ParseIP(old).IsUnspecified()
+	listensAtPeer := net.ParseIP(peer) != nil && !n.IsBehindNAT
 	switch isPeerHost := old == hostOf(n.Model.PeerURLs); {
-	case isAdvertised && (isAny || isPeerHost), isPeerHost && net.ParseIP(peer) != nil:
+	case isAdvertised && (isAny || isPeerHost), isPeerHost && listensAtPeer:
 		return peer
 	case isAny, etcdclient.IsLoopback(old), slices.Contains(n.Model.SharedHosts, old):
 		return old
@@ -174,7 +175,7 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 		return ""
 	}
 
-	if address == peerAddress && net.ParseIP(peer) != nil {
+	if address == peerAddress && listensAtPeer {
 		own = peer
 	}
 	if renamed := n.ownPath(old); isAdvertised && host.IsAt(ctx, "//"+renamed, []string{own}) {

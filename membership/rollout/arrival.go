@@ -184,6 +184,7 @@ func (a *arrival) planClone(ctx context.Context, w *Work) error {
 // checkCertificates finds a host with the CA's key for each certificate that a new host lacks.
 func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 	var missing []string
+	var noKey error
 	for _, a := range r.journal.Arrivals {
 		a.signers = make(map[string]*machine)
 		for i := range a.member.Certificates {
@@ -195,34 +196,34 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 
 			signer, err := r.findSigner(ctx, c)
 			switch {
-			case err != nil:
-				return err
-			case signer != nil:
+			case err == nil:
 				a.signers[c.CertFile] = signer
 				w.addPaths(a.host, setAsideLine, a.occupied(c.CertFile, c.KeyFile))
 				w.add(a.host, "make %s and %s, signed on %s", c.KeyFile, c.CertFile, signer)
+			case !errors.Is(err, provision.ErrNoKeyOfCA):
+				return err
 			case !c.IsOptional:
+				noKey = err
 				missing = append(missing, fmt.Sprintf("%s needs %s and %s for %s (%s)", a.host, c.CertFile, c.KeyFile, a.Address(), why))
 			}
 		}
 	}
 
-	if len(missing) == 0 {
+	if noKey == nil {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("none of the hosts has the key of etcd's CA:\n  %s", strings.Join(missing, "\n  ")),
-		"install these certificates with the same CA and usages as on %s, or run the command as root on the host with the CA's key",
-		r.model.host)
+	return fail.ReplaceHint(fmt.Errorf("%w:\n  %s", noKey, strings.Join(missing, "\n  ")),
+		"%s\nor install these certificates with the same CA and usages as on %s", fail.Hint(noKey), r.model.host)
 }
 
-// findSigner returns a host that has the key of the certificate's CA, or nil. It sets c.OperatorCAFile, so that the
-// hosts also search next to the user's CA file.
+// findSigner returns a host that has the key of the certificate's CA. It sets c.OperatorCAFile, so that the hosts also search next
+// to the user's CA file.
 func (r *Rollout) findSigner(ctx context.Context, c *provision.Certificate) (*machine, error) {
 	c.OperatorCAFile = absolute(r.Etcd.CACert)
-	for _, h := range r.hosts {
-		if can, err := provision.CanSign.On(ctx, h, *c); can || err != nil {
-			return h, err
-		}
+	signer, err := provision.FindSigner(ctx, r.hosts, *c)
+	if errors.Is(err, provision.ErrNoKeyOfCA) {
+		err = fail.ReplaceHint(err, "%s\nor name the CA certificate beside the key, as root on any host that has both: --cacert DIR/ca.crt",
+			fail.Hint(err))
 	}
-	return nil, nil
+	return signer, err
 }

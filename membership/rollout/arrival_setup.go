@@ -24,6 +24,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	h := a.host
 	m := r.model
 	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp, IsOnlyHeir: len(r.staying) == 0}
+	n.IsBehindNAT = h.isBehindNAT(ctx, a.Address())
 	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", h)
 	isOwn := h.setting("name") == a.Name && slices.Equal(h.peerURLs(), a.PeerURLs)
 
@@ -34,7 +35,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	case !isPod && !h.HasSystemd:
 		return fail.Usagef("%s does not run systemd", h)
 	case m.Setup.Path == "", m.Image != "" && !isPod:
-		if err := r.render(a, &n.Model, isPod); err != nil {
+		if err := r.render(ctx, a, &n.Model, isPod); err != nil {
 			return err
 		}
 		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a new %s",
@@ -128,20 +129,22 @@ func (w *Work) addPaths(h *machine, format string, paths []string) {
 }
 
 // render generates a unit or manifest from the settings of m, and uses it in place of m's files.
-func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
+func (r *Rollout) render(ctx context.Context, a *arrival, m *provision.Model, isPod bool) (err error) {
 	t := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine, IsUnit: !isPod, Hostname: m.Hostname, NewHostname: a.host.Name}
-	form := membership.RenderSystemd
-	setup := provision.Setup{Name: "etcd", Path: host.UnitFile, Binary: provision.Program}
-	if isPod {
-		form = membership.RenderStaticPod
-		setup.Path = etcdflags.Manifest
-		setup.Binary = ""
+	form := membership.RenderStaticPod
+	setup := provision.Setup{Name: "etcd", Path: etcdflags.Manifest}
+	if !isPod {
+		form = membership.RenderSystemd
+		setup.Path = host.UnitFile
+		setup.Binary, err = provision.PlaceEtcd.On(ctx, a.host, m.Installed)
+		if err != nil {
+			return err
+		}
+		t.Program = setup.Binary
 	}
 
-	if m.Image != "" {
-		m.User = ""
-		m.Group = ""
-	} else if m.User != "" {
+	m.User, m.Group = m.AccountsForUnit()
+	if m.User != "" {
 		t.Directives = []string{"User=" + m.User}
 	}
 
@@ -166,7 +169,17 @@ func (r *Rollout) memberWith(ctx context.Context, a *arrival, model provision.Mo
 
 	listenHosts := etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)
 	own := append([]string{a.Name, a.host.Name, a.Address()}, listenHosts...)
+	if a.host.isBehindNAT(ctx, a.Address()) {
+		// A peer checks the address that a connection comes from, which NAT may leave unchanged within a network.
+		own = append(own, etcdclient.Hosts(a.host.PeerURLs...)...)
+	}
+	if r.model.host.isBehindNAT(ctx, addressOf(model.PeerURLs)) {
+		others = append(others, etcdclient.Hosts(r.model.host.PeerURLs...)...)
+	}
 	own = slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() })
 
+	if slices.Contains(r.serviceArrivals(), a) {
+		model.ServiceClients = r.local.ServiceClients
+	}
 	return model.MemberWith(setup, own, others)
 }

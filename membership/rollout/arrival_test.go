@@ -78,3 +78,16 @@ func TestAnotherVersionOfEtcdhaIsFoundBeforeAnyChange(t *testing.T) {
 	expect.Contains(t, err, "m4 has etcdha v0.1")
 	s.isAt(before)
 }
+
+func TestAMissingKeyOfTheCAHasOneHint(t *testing.T) {
+	for _, line := range []string{"add m4", "replace m3 m4", "restart --renew-certificates"} {
+		s := newSite(t, three)
+		s.lacksKeyOfCA = true
+		before := s.state()
+
+		_, err := s.do(line)
+		expect.Contains(t, err, "none of the hosts has the key of etcd's CA")
+		expect.Contains(t, fail.Hint(err), "has looked on m1, ", "in /pki\n", "--cacert")
+		s.isAt(before)
+	}
+}

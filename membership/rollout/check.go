@@ -84,7 +84,7 @@ func (r *Rollout) unfinishedFor(running string) []membership.Finding {
 }
 
 func (r *Rollout) reachLocal(ctx context.Context) (err error) {
-	if r.IsRoot {
+	if r.IsRoot && r.local == nil {
 		r.local, err = r.reach(ctx, remote.Target{Typed: remote.Destination{Host: "localhost"}})
 	}
 	return err
@@ -108,7 +108,7 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 			continue
 		}
 
-		h, err := r.reach(ctx, remote.Target{Typed: r.destinations[m.Name], Address: addressOf(m.PeerURLs), Name: m.Name})
+		h, err := r.reachMember(ctx, m)
 		if err != nil {
 			return err
 		}

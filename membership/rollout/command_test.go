@@ -84,11 +84,16 @@ func (c *command) dial(_ context.Context, d remote.Destination) (remote.Host, er
 	if h == nil || h.isDown {
 		return nil, errors.New("no route to host")
 	}
+	if c.knowsOnlyNames && d.Host == h.address {
+		return nil, errors.New("host key verification failed")
+	}
 	return &login{fakeHost: h, command: c, user: d.User}, c.ctx.Err()
 }
 
 func (c *command) options() Options {
-	isHere := func(_ context.Context, name string) bool { return name == "localhost" || c.host(name) == c.host("m1") }
+	isHere := func(_ context.Context, name string) bool {
+		return name == "localhost" || name == "m1" || name == c.host("m1").ownAddress()
+	}
 	connection, keys := client{c.operator, c}, store{command: c}
 	return Options{
 		Session: &remote.Session{Holder: remote.Holder{Operator: "ann", Since: c.Now()}, IsHere: isHere, Dial: c.dial},

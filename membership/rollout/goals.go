@@ -143,9 +143,15 @@ func (r *Rollout) resolveNewMember(ctx context.Context, d remote.Destination, pe
 	if net.ParseIP(name) != nil || r.WholeNodes {
 		name = h.NodeName
 	}
+	if address := r.addressBehindNAT(ctx, h, d.Host); address != "" && len(peerURLs) > 0 {
+		h.aliases = append(h.aliases, address)
+		peerURLs = []string{provision.URLAt(peerURLs[0], address)}
+	}
 	if dnsName := r.nameLikeMembers(ctx, h, d.Host); dnsName != "" && len(peerURLs) > 0 {
 		peerURLs = []string{provision.URLAt(peerURLs[0], dnsName)}
 	}
+
+	r.reachConfiguredMember(ctx, h)
 	if h.hasOwnSetup(ctx) {
 		name = cmp.Or(h.setting("name"), name)
 		peerURLs = h.peerURLs()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -25,6 +26,7 @@ import (
 type fakeHost struct {
 	site          *site
 	name, address string
+	private       string // behind NAT, the address on its interface
 	isDown        bool
 	hostname      string // "": its name
 	etcdha        string // the installed version
@@ -55,6 +57,13 @@ type fakeHost struct {
 
 func (h *fakeHost) peerURL() string   { return "https://" + h.address + ":2380" }
 func (h *fakeHost) clientURL() string { return "https://" + h.address + ":2379" }
+
+// ownAddress returns the address on the host's interface.
+func (h *fakeHost) ownAddress() string { return cmp.Or(h.private, h.address) }
+
+func (h *fakeHost) canListenAt(address string) bool {
+	return address == h.ownAddress() || address == "0.0.0.0"
+}
 
 func (h *fakeHost) state() string {
 	var servers []string
@@ -154,7 +163,9 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 	case "check":
 		return h.check(decode[provision.Member](request))
 	case "can-sign":
-		return h.name == "m1", nil
+		return provision.KeySearch{IsFound: h.name == "m1" && !h.site.lacksKeyOfCA, Dirs: []string{"/pki"}}, nil
+	case "find-etcdha":
+		return h.etcdha, nil
 	case "make-key", "sign":
 		return []byte(name), nil
 	case "install":
@@ -201,11 +212,12 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 
 func (h *fakeHost) look() provision.Report {
 	r := provision.Report{
-		Name: h.name, NodeName: h.name, Time: h.site.Now(), Addresses: append([]string{h.address}, h.claims...), PeerURLs: []string{h.peerURL()},
+		Name: h.name, NodeName: h.name, Time: h.site.Now(), Addresses: append([]string{h.ownAddress()}, h.claims...),
+		PeerURLs:   []string{provision.URLAt(h.peerURL(), h.ownAddress())},
 		HasSystemd: true, Kubeadm: "v1.33.4", IsNode: h.isNode, IsStacked: h.isNode, HasService: h.hasService,
 	}
 	r.Name = cmp.Or(h.hostname, h.name)
-	r.Etcdha = h.etcdha
+	r.Etcd.CanListen = slices.ContainsFunc(etcdclient.Hosts(etcdflags.Values(h.flags, "listen-peer-urls")...), h.canListenAt)
 
 	if n := h.notice; n != nil {
 		r.Unfinished = []unfinished.Work{{

@@ -37,6 +37,9 @@ type machine struct {
 	// yields only a range of possible offsets. clockOffset is the value in that range that is closest to zero.
 	clockOffset time.Duration
 
+	// aliases are the addresses of members that lead to the host without being on one of its interfaces, as behind NAT.
+	aliases []string
+
 	// rewiredTo holds the client URLs of the voters at the time when the host's apiserver was last rewired.
 	rewiredTo []string
 
@@ -62,15 +65,20 @@ func (h *machine) Run(ctx context.Context, request remote.Request) (string, erro
 // String returns the host name, or the ssh destination if another host has the same name. This keeps a message about a
 // cloned machine from naming the original.
 func (h *machine) String() string {
-	if h.sharesName() && !h.IsHere {
+	if slices.Contains(h.otherNames(), h.Name) && !h.IsHere {
 		return h.Destination.Host
 	}
 	return cmp.Or(h.Name, h.Destination.Host)
 }
 
-// sharesName reports whether another host of this change has the same host name.
-func (h *machine) sharesName() bool {
-	return slices.ContainsFunc(h.rollout.hosts, func(other *machine) bool { return other != h && other.Name == h.Name })
+// otherNames returns the host names of the other hosts of this change.
+func (h *machine) otherNames() (names []string) {
+	for _, other := range h.rollout.hosts {
+		if other != h {
+			names = append(names, other.Name)
+		}
+	}
+	return names
 }
 
 // command runs a program on the host. It sends the credentials for etcd only with commands that connect to etcd. A host
@@ -108,14 +116,20 @@ func (h *machine) setting(name string) string {
 	return value
 }
 
-// has reports whether a name or an address resolves to the host.
+// has reports whether a name or an address is known to lead to the host. Unlike [provision.Report.Has], it does not go by the host's
+// data, which a clone has too. [Rollout.reach] decides between them.
 func (h *machine) has(ctx context.Context, address string) bool {
 	// A name that resolves to a loopback address stands for the machine on which this process runs. For example, Debian's
 	// /etc/hosts maps a machine's own name to 127.0.1.1.
 	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
 		return h.IsHere || h == h.rollout.local
 	}
-	return h.Has(ctx, address)
+	return host.Identity{Addresses: h.Addresses, Aliases: h.aliases}.IsAt(ctx, address)
+}
+
+// isBehindNAT reports whether a name or an address leads to the host, but is on none of its interfaces.
+func (h *machine) isBehindNAT(ctx context.Context, address string) bool {
+	return len(h.aliases) > 0 && host.Identity{Aliases: h.aliases}.IsAt(ctx, address)
 }
 
 // peerURLs returns the peer URLs in the unit or manifest of the host.
@@ -156,12 +170,32 @@ func (r *Rollout) hostAt(ctx context.Context, address string) *machine {
 	return nil
 }
 
-// reach logs in to a host, or reuses an existing login. It returns an error if the host does not have the target's address.
-func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ error) {
+// reach logs in to a host, or reuses an existing login. The host must have the target's address: on an interface, because ssh to that
+// address leads there, or because it has the data of the member at that address.
+func (r *Rollout) reach(ctx context.Context, t remote.Target) (*machine, error) {
 	if h := r.hostAt(ctx, t.Address); h != nil {
 		return h, nil
 	}
 
+	h, err := r.logIn(ctx, t)
+
+	// ssh need not lead from a host to itself. The local host comes last, because it may be a clone.
+	isUnreachable := err != nil && !remote.IsLockedOut(err)
+	if isUnreachable && r.local != nil && r.local.Has(ctx, t.Address) {
+		h, err = r.local, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if t.Address != "" && !h.has(ctx, t.Address) {
+		h.aliases = append(h.aliases, t.Address)
+	}
+	return h, nil
+}
+
+// logIn tries the ways to a target over ssh.
+func (r *Rollout) logIn(ctx context.Context, t remote.Target) (h *machine, _ error) {
 	t.Check = func(m *remote.Machine, destination remote.Destination) (err error) {
 		if i := slices.IndexFunc(r.hosts, func(h *machine) bool { return h.Machine == m }); i >= 0 {
 			h = r.hosts[i]
@@ -170,10 +204,10 @@ func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ err
 			err = h.inspect(ctx)
 		}
 
-		if err == nil && t.Address != "" && !h.has(ctx, t.Address) {
-			return fmt.Errorf("ssh %s leads to %s, which does not have the address %s", destination, h, t.Address)
+		if err != nil || t.Address == "" || h.has(ctx, t.Address) {
+			return err
 		}
-		return err
+		return h.CheckReached(ctx, destination, t.Address)
 	}
 
 	name := cmp.Or(t.Name, t.Typed.Host, t.Address)

@@ -114,10 +114,9 @@ func (r *Restarts) reissue(ctx context.Context, t *hostTask, w *Work) (err error
 	for _, c := range t.change.Certificates {
 		r.cas = c.CAs
 		signer, err := r.findSigner(ctx, &c.Certificate)
-		if signer == nil {
-			return fail.WithHint(fmt.Errorf("%s: %s: none of the hosts has the key of its CA", t.host, c.CertFile),
-				"run the command as root with --ssh on the host with that key, or put the key beside %s\nafter a renewal by other means: %s",
-				c.CAFile, installer.Restart)
+		if errors.Is(err, provision.ErrNoKeyOfCA) {
+			return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", t.host, c.CertFile, err),
+				"%s\nafter a renewal by other means: %s", fail.Hint(err), installer.Restart)
 		}
 
 		if err == nil {

@@ -77,12 +77,20 @@ func (r *Rollout) isResponding(d *departure) bool {
 	return m != nil && m.Status != nil
 }
 
-// checkServiceVersions returns an error if a new host has a different etcdha version installed. The service setup would
-// otherwise fail only after the member is promoted.
-func (r *Rollout) checkServiceVersions(context.Context, *Work) error {
+// checkServiceVersions returns an error if a new host has a different etcdha version installed, or no place for a copy. The service
+// setup would otherwise fail only after the member is promoted.
+func (r *Rollout) checkServiceVersions(ctx context.Context, _ *Work) error {
 	wanted := r.Session.Program.Version
 	for _, a := range r.serviceArrivals() {
-		if own := a.host.Etcdha; a.isPending && own != "" && own != wanted {
+		if !a.isPending {
+			continue
+		}
+
+		own, err := provision.FindEtcdha.On(ctx, a.host, r.local.Program)
+		if err != nil {
+			return err
+		}
+		if own != "" && own != wanted {
 			return fail.WithHint(fmt.Errorf("%s has %s, but its service needs %s", a.host, own, wanted),
 				"install that version there, or remove etcdha from that host, so that it gets a copy")
 		}
@@ -95,8 +103,8 @@ func (r *Rollout) planService(w *Work) {
 	for _, a := range arrivals {
 		a.mayLackService = r.isLeftOver(a)
 		r.reportMissingCAKey(a)
-		if a.host.sharesName() {
-			w.warn(fmt.Sprintf("%s has the host name %s, as another host has: change it, or their daemons count as one", a.host, a.host.Name))
+		if err := provision.CheckHostName(a.host.String(), a.host.Name, a.host.otherNames()); err != nil {
+			w.warn(err.Error() + ": " + fail.Hint(err))
 		}
 
 		w.add(a.host, "set up the etcdha service, with its own user")

@@ -205,7 +205,7 @@ const (
 
 // Is reports whether address is one of the host's addresses or names.
 func (h *Host) Is(address string) bool {
-	return address == h.Name || slices.Contains(slices.Concat(h.Aliases, h.Addresses, etcdclient.Hosts(h.Etcd.PeerURLs...)), address)
+	return address == h.Name || host.Identity{Addresses: h.Addresses, Aliases: h.Aliases, PeerURLs: h.Etcd.PeerURLs}.Has(address)
 }
 
 // runs reports whether a member is on this host.

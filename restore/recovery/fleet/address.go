@@ -18,6 +18,9 @@ func (r runner) Run(ctx context.Context, request remote.Request) (string, error)
 	return r.Host.Run(ctx, request, nil)
 }
 
+// String returns the name of the host.
+func (r runner) String() string { return r.report.Name }
+
 // prepareMoves signs the certificates for the new addresses in advance, so that the plan can report a failure. It does
 // not write to the hosts.
 func (f *Fleet) prepareMoves(ctx context.Context, moves provision.Moves) {
@@ -33,16 +36,20 @@ func (f *Fleet) prepareMoves(ctx context.Context, moves provision.Moves) {
 
 // sign issues a certificate on the first host that has the key of its CA.
 func (f *Fleet) sign(ctx context.Context, cert *provision.Certificate) error {
+	var hosts []runner
 	for _, c := range f.hosts {
-		can, err := provision.CanSign.On(ctx, runner{c}, *cert)
-		if can {
-			cert.Issued, err = provision.Sign.On(ctx, runner{c}, *cert)
-		}
-		if can || err != nil {
-			return err
-		}
+		hosts = append(hosts, runner{c})
 	}
 
-	return fail.WithHint(fail.Unsafef("%s lacks the new address %s, and no host has the key of its CA", cert.CertFile, cert.Own[0]),
-		"name the host with that key in --hosts, or install certificates with the new addresses; then repeat the command")
+	signer, err := provision.FindSigner(ctx, hosts, *cert)
+	if errors.Is(err, provision.ErrNoKeyOfCA) {
+		return fail.ReplaceHint(fail.Unsafef("%s lacks the new address %s, and %v", cert.CertFile, cert.Own[0], err),
+			"%s\nif another host has the key, name it in --hosts; or install certificates with the new addresses", fail.Hint(err))
+	}
+	if err != nil {
+		return err
+	}
+
+	cert.Issued, err = provision.Sign.On(ctx, signer, *cert)
+	return err
 }

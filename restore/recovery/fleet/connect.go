@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"slices"
@@ -80,17 +79,17 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 }
 
 // checkName verifies that ssh has reached the right host, if it connected by an etcd member's name instead of the member's
-// address. The host must have that address. ssh may resolve the name to a different host, even to a host in another cluster.
+// address.
 func checkName(ctx context.Context, m *remote.Machine, dest remote.Destination, address string) error {
 	if dest.Host == address {
 		return nil
 	}
 
 	report, err := provision.Look.On(ctx, runner{&hostConn{Machine: m}}, "")
-	if err == nil && !report.Has(ctx, address) {
-		err = fmt.Errorf("%s does not have the address %s", report.Name, address)
+	if err != nil {
+		return err
 	}
-	return err
+	return report.CheckReached(ctx, dest, address)
 }
 
 // connect runs the logins concurrently, and adds each host to f.hosts or f.unreachable.

@@ -31,21 +31,11 @@ import (
 // listTimeout limits a request to one member. It allows for a busy member.
 const listTimeout = 10 * time.Second
 
-// lookTimeout limits the inspection of another host, which runs a few programs there.
-const lookTimeout = time.Minute
-
 func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
 
 // setUpHosts starts the service on this host, and then installs and starts it on each of the other hosts in turn.
 func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
-	session, err := option.NewSession(s.Call)
-	if err != nil {
-		return err
-	}
-	defer session.Close()
-
-	hosts := s.logIn(ctx, session)
-	if len(hosts) == 0 {
+	if len(s.others) == 0 {
 		return s.installer.Restart(ctx)
 	}
 
@@ -53,7 +43,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if err != nil {
 		return err
 	}
-	session.Approved()
+	s.session.Approved()
 
 	if err := s.installer.Restart(ctx); err != nil {
 		return err
@@ -66,7 +56,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 
 	var failed, hints []string
 	var errs []error
-	for _, h := range hosts {
+	for _, h := range s.others {
 		name := h.name
 		err := s.setUpHost(ctx, h, sent)
 		if ctx.Err() != nil {
@@ -89,31 +79,6 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 
-// An otherHost is a host named in --hosts, with the result of the login.
-type otherHost struct {
-	name     string
-	machine  *remote.Machine
-	loginErr error
-}
-
-// logIn logs in to the hosts of --hosts, except this host.
-func (s *setup) logIn(ctx context.Context, session *remote.Session) []otherHost {
-	var hosts []otherHost
-	for _, name := range s.namedHosts() {
-		d := session.Parse(name)
-		if d.Port == "" && session.IsHere(ctx, d.Host) {
-			continue
-		}
-
-		stop := s.Waiting(func() string { return "log in to " + name })
-		machine, err := session.Reach(ctx, remote.Target{Typed: d})
-		stop()
-
-		hosts = append(hosts, otherHost{name, machine, err})
-	}
-	return hosts
-}
-
 func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bundle) error {
 	console.Printf(s.out, "\n%s:\n", h.name)
 	if h.loginErr != nil {
@@ -130,17 +95,10 @@ func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bu
 	stop()
 
 	console.PrintIndented(s.out, "", printed)
-	if err == nil && !s.hasUnguardedHost {
-		report, _ := provision.Look.On(ctx, h, "") // after an error, etcdha status still reports a missing guard
-		s.hasUnguardedHost = report.Etcd.NeedsGuard
+	if err == nil && h.report.Etcd.NeedsGuard {
+		s.hasUnguardedHost = true
 	}
 	return err
-}
-
-// Run implements [provision.Runner].
-func (h otherHost) Run(ctx context.Context, r remote.Request) (string, error) {
-	r.Limit = lookTimeout
-	return h.machine.Run(ctx, r, nil)
 }
 
 // printInstallation prints the daemon's configuration and secrets, so that they can be copied to another host. It

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/payload"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
@@ -141,6 +142,9 @@ type setup struct {
 	installer *hostservice.Installer
 	isQuiet   bool // see [hostservice.Bundle.IsQuiet]
 
+	session *remote.Session
+	others  []otherHost // the hosts in --hosts, except this host
+
 	hasUnguardedHost bool // the etcd on one of the hosts in --hosts needs the guard
 }
 
@@ -176,6 +180,16 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 		return fail.WithHint(fail.Usagef("cannot use --hosts, because this command would not set up the etcdha service. "+
 			"It does so only if systemd is running and the configuration is written to %s", option.DefaultConfig),
 			"run this command on a node that uses systemd, and omit --config and --print")
+	}
+
+	s.session, err = option.NewSession(c)
+	if err != nil {
+		return err
+	}
+	defer s.session.Close()
+
+	if err := s.logIn(ctx); err != nil {
+		return err
 	}
 	return s.run(ctx)
 }

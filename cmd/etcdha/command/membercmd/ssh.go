@@ -341,6 +341,8 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	service := provision.Service{Config: option.DefaultConfig, SetEndpoints: func(removed, current []string) (bool, error) {
 		return endpoints.Follow(option.DefaultConfig, removed, current)
 	}}
+	service.Program = hostservice.ProgramPath()
+	service.LocateProgram = hostservice.LocateProgram
 	if f, err := option.ReadConfig(option.DefaultConfig); err == nil && option.HasDefaultConfig() {
 		service.Clusters = len(f.Clusters)
 		service.StoreDirs = option.StoreDirs(f)
