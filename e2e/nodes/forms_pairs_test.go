@@ -5,6 +5,7 @@ package nodes
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -43,13 +44,22 @@ func (c combination) String() string { return strings.Join(c[:], "-") }
 
 func (c combination) has(value string) bool { return slices.Contains(c[:], value) }
 
+// A pair is two values of different dimensions.
+type pair struct {
+	first, second string
+
+	// weight is large if the dimensions have many pairs. These decide how many forms are needed, so they are covered first.
+	weight int
+}
+
 // pairs returns the pairs of values that a form with this combination tests. Without certificates, the key of the CA has no place.
-func (c combination) pairs() (all [][2]string) {
+func (c combination) pairs() (all []pair) {
 	for i := range c {
 		for j := range i {
 			isVoid := c.has("plain") && (i == caKeyPlace || j == caKeyPlace)
 			if !isVoid {
-				all = append(all, [2]string{c[j], c[i]})
+				count := len(dimensions[i]) * len(dimensions[j])
+				all = append(all, pair{c[j], c[i], count * count})
 			}
 		}
 	}
@@ -70,27 +80,34 @@ func allCombinations() []combination {
 	return all
 }
 
-// coveringCombinations returns few combinations in which every pair of values occurs. It repeatedly takes the combination that has
-// the most missing pairs.
-func coveringCombinations() (chosen []combination) {
+// coveringCombinations returns few combinations in which every pair of values occurs. It repeatedly takes the combination whose
+// missing pairs have the greatest weight.
+var coveringCombinations = sync.OnceValue(func() (chosen []combination) {
 	all := allCombinations()
-	covered := make(map[[2]string]bool)
-	gain := func(c combination) int {
-		return len(slices.DeleteFunc(c.pairs(), func(pair [2]string) bool { return covered[pair] }))
-	}
+	covered := make(map[pair]bool)
 
 	for {
-		best := slices.MaxFunc(all, func(a, b combination) int { return gain(a) - gain(b) })
-		if gain(best) == 0 {
+		gains := make([]int, len(all))
+		for i, c := range all {
+			for _, p := range c.pairs() {
+				if !covered[p] {
+					gains[i] += p.weight
+				}
+			}
+		}
+
+		most := slices.Max(gains)
+		if most == 0 {
 			return chosen
 		}
 
+		best := all[slices.Index(gains, most)]
 		chosen = append(chosen, best)
-		for _, pair := range best.pairs() {
-			covered[pair] = true
+		for _, p := range best.pairs() {
+			covered[p] = true
 		}
 	}
-}
+})
 
 // The forms are divided among three stories, so that none reaches the time limit of one.
 
