@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -221,9 +222,16 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 func (r *Rollout) findSigner(ctx context.Context, c *provision.Certificate) (*machine, error) {
 	c.OperatorCAFile = absolute(r.Etcd.CACert)
 	signer, err := provision.FindSigner(ctx, r.hosts, *c)
-	if errors.Is(err, provision.ErrNoKeyOfCA) {
-		err = fail.ReplaceHint(err, "%s\nor name the CA certificate beside the key, as root on any host that has both: --cacert DIR/ca.crt",
-			fail.Hint(err))
+	if !errors.Is(err, provision.ErrNoKeyOfCA) {
+		return signer, err
 	}
-	return signer, err
+
+	// With --cacert, a command no longer takes the rest of the connection from the host.
+	flags := "--cacert DIR/ca.crt"
+	if r.Etcd.Cert != "" {
+		flags += " --cert " + text.Quote(r.Etcd.Cert) + " --key " + text.Quote(r.Etcd.Key)
+	}
+	flags += " --endpoints " + text.Quote(strings.Join(r.Etcd.Endpoints, ","))
+	return nil, fail.ReplaceHint(err, "%s\nor name the CA certificate beside the key, as root on the host that has both: %s",
+		fail.Hint(err), flags)
 }

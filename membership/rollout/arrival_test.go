@@ -87,7 +87,7 @@ func TestAMissingKeyOfTheCAHasOneHint(t *testing.T) {
 
 		_, err := s.do(line)
 		expect.Contains(t, err, "none of the hosts has the key of etcd's CA")
-		expect.Contains(t, fail.Hint(err), "has looked on m1, ", "in /pki\n", "--cacert")
+		expect.Contains(t, fail.Hint(err), "has looked on m1, ", "in /pki\n", "--cacert DIR/ca.crt --endpoints https://")
 		s.isAt(before)
 	}
 }
