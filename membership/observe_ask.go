@@ -321,7 +321,8 @@ func (l *observer) lookUpHosts(ctx context.Context, o *Observation) {
 	for i := range o.Members {
 		m := &o.Members[i]
 		wg.Go(func() {
-			for _, host := range etcdclient.Hosts(m.ClientURLs...) {
+			urls := slices.DeleteFunc(slices.Clone(m.ClientURLs), etcdclient.IsSocket)
+			for _, host := range etcdclient.Hosts(urls...) {
 				if net.ParseIP(host) != nil {
 					continue
 				}

@@ -77,11 +77,12 @@ func targetDocument(data []byte) ([]byte, error) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
+		if err != nil {
+			return nil, fail.WithHint(err, "the file must have only YAML, indented with spaces and not with tabs: see docs/membership.md")
+		}
 
 		var content any
-		if err == nil {
-			err = checkKeys(document)
-		}
+		err = checkKeys(document)
 		if err == nil {
 			err = checkValues(document)
 		}
