@@ -40,7 +40,8 @@ func TestInvalidEndpointsAreNotQuoted(t *testing.T) {
 
 func TestGetReachesAUnixSocket(t *testing.T) {
 	t.Chdir(t.TempDir())
-	server := &nethttp.Server{Handler: nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) { _, _ = io.WriteString(w, r.URL.Path) })}
+	echoPath := func(w nethttp.ResponseWriter, r *nethttp.Request) { _, _ = io.WriteString(w, r.URL.Path) }
+	server := &nethttp.Server{Handler: nethttp.HandlerFunc(echoPath)}
 	listener := must.Get(net.Listen("unix", "s"))
 	go func() { _ = server.Serve(listener) }()
 	defer server.Close()
