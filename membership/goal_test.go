@@ -102,12 +102,13 @@ func TestAdd(t *testing.T) {
 		},
 		{
 			name: "its name is that of a dead one", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Add("m2", []string{url(4)}, false),
-			wantErr: "member m2 already exists with different peer URLs | replace it: etcdha member replace m2 m2 --ssh --peer-urls=https://192.0.2.4:2380",
+			wantErr: "member m2 already exists with different peer URLs | replace it: " +
+				"etcdha member replace m2 m2 --ssh --peer-urls=https://192.0.2.4:2380",
 		},
 		{
 			name: "it has lost its disk", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Add("m2", []string{url(2)}, false),
-			wantErr: "member m2 is already a voter, but is not responding | start its etcd; if its data is lost, replace it: etcdha member replace " +
-				"m2 m2 --ssh --peer-urls=https://192.0.2.2:2380",
+			wantErr: "member m2 is already a voter, but is not responding | start its etcd; if its data is lost, replace it: " +
+				"etcdha member replace m2 m2 --ssh --peer-urls=https://192.0.2.2:2380",
 		},
 		{name: "a learner that is down", cluster: threeVoters + "\nm4 learner stopped", goal: m4},
 		{
