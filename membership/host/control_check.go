@@ -43,7 +43,7 @@ func (p *Program) begin(starts bool) error {
 	if p.setup == nil || p.setup.Unit == nil {
 		return p.manager.check(starts)
 	}
-	if err := checkCanDisable(p.setup); err != nil {
+	if err := CheckCanDisable(p.setup); err != nil {
 		return err
 	}
 	return RecordUnit()

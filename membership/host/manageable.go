@@ -49,9 +49,10 @@ func whyUnmanageable(setup *etcdflags.Setup, isReadOnly func(name string) bool) 
 	return nil
 }
 
-// checkCanDisable returns an error if etcdha cannot disable and enable the unit of an etcd. That needs none of etcd's settings.
-func checkCanDisable(setup *etcdflags.Setup) error {
-	if reason := cmp.Or(setup.CheckInstalled(), CheckUnitDir()); reason != nil {
+// CheckCanDisable returns an error if an etcd runs in a unit that etcdha cannot disable and enable. It is the part of
+// [CheckManageable] that a [Control] needs.
+func CheckCanDisable(setup *etcdflags.Setup) error {
+	if reason := cmp.Or(setup.CheckInstalled(), CheckUnitDir()); reason != nil && setup.Unit != nil {
 		return unmanageable(setup, reason)
 	}
 	return nil
@@ -78,7 +79,8 @@ func unmanageable(setup *etcdflags.Setup, reason error) error {
 
 	return fail.WithHint(err, "to change a setting, edit it where it is defined, and run on one host at a time: systemctl restart %s\n"+
 		"to add, replace or remove a member, omit --ssh, and start or stop etcd yourself\n"+
-		"to restore, stop etcd on every host, move its data away, and run: etcdha restore now --data-dir %s\n%s",
+		"to restore, stop etcd on every host, move its data away, and list the members in cluster.yaml, as in docs/restore.md\n"+
+		"  etcdha restore now --target cluster.yaml --data-dir %s\n%s",
 		setup.Name, text.Quote(cmp.Or(setup.DataDir(), "DIR")), page)
 }
 

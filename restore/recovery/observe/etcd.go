@@ -89,6 +89,11 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 		return e
 	}
 
+	e.Service = membership.RenderSystemd
+	if setup.DataDir() == "" && setup.CheckEditable() != nil { // a script hides the settings, so etcd's defaults do not apply
+		return e
+	}
+
 	// values returns the values of an etcd flag, or the given default if the flag is not set. It puts the default in front
 	// of the real flags, because the last occurrence of a flag wins.
 	values := func(name, unset string) []string {
@@ -96,7 +101,6 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 	}
 
 	e.Name = cmp.Or(setup.Value("name"), host.DefaultName)
-	e.Service = membership.RenderSystemd
 	e.PeerURLs = values("initial-advertise-peer-urls", host.DefaultPeerURL)
 	e.ClientURLs = values("advertise-client-urls", "http://localhost:2379")
 	if etcdflags.IsOn(setup.Flags, "force-new-cluster") {

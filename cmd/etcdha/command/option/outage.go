@@ -49,20 +49,24 @@ func explainMissingCertificate(config etcdclient.Config, err error) error {
 }
 
 // ExplainOutage replaces the hint of err if no endpoint answers, and one of them is an etcd on this host that has lost its
-// data. The usual hint advises starting etcd, which could then bootstrap a new, empty cluster.
+// data. The usual hint advises starting etcd, which could then bootstrap a new, empty cluster. If the endpoint is only the
+// default, the hint names --endpoints first.
 func ExplainOutage(ctx context.Context, config etcdclient.Config, err error) error {
 	if err == nil || errors.Is(err, fail.ErrUnavailable) || !etcdclient.Down(err) {
 		return err
 	}
 
 	setup, setupErr := setupFor(config.Endpoints)
-	if setupErr != nil || !host.IsAmong(setup, config.Endpoints) {
+	if setupErr != nil {
 		return err
 	}
 
-	// The default endpoint is only a guess if neither a file nor a trusted process shows this host's etcd.
-	if setup.Path == "" && !setup.IsManaged() && slices.Equal(config.Endpoints, []string{host.DefaultEndpoint}) {
+	// The default endpoint is used only if neither a file nor a trusted process shows where this host's etcd listens.
+	if setup.Path == "" && slices.Equal(config.Endpoints, []string{host.DefaultEndpoint}) {
 		return fail.ReplaceHint(err, "if etcd listens at another address, pass its client URL with --endpoints\n%s", fail.Hint(err))
+	}
+	if !host.IsAmong(setup, config.Endpoints) {
+		return err
 	}
 
 	// If an endpoint answers, the connection that failed was to another server.

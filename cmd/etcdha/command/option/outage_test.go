@@ -13,10 +13,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 func TestNoCommandAdvisesStartingAnEmptiedEtcd(t *testing.T) {
@@ -38,6 +40,17 @@ func TestNoCommandAdvisesStartingAnEmptiedEtcd(t *testing.T) {
 
 	writeFile(t, filepath.Join(dir, "member/wal/0-0.wal"), "")
 	keepsHint("an etcd with data", hintOfCommand(t, own, nil))
+}
+
+func TestASilentDefaultEndpointIsNotTakenForAnOutage(t *testing.T) {
+	before := setupFor
+	t.Cleanup(func() { setupFor = before })
+	setupFor = func([]string) (*etcdflags.Setup, error) { return etcdflags.OfHost(t.TempDir()), nil }
+
+	refused := etcdclient.Explain(host.DefaultEndpoint, errors.New("connection refused"))
+	hint := fail.Hint(ExplainOutage(t.Context(), etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}, refused))
+	first, _, _ := strings.Cut(hint, "\n")
+	expect.Contains(t, first, "--endpoints")
 }
 
 // hintOfCommand runs a command that asks an endpoint, and returns its hint. If failure is not nil, the command ends with it.

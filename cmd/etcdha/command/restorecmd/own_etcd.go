@@ -98,6 +98,9 @@ func (o *restoreOptions) printOwnSteps(ctx context.Context, w io.Writer, r *rest
 	if host.FindAPIServer() != nil {
 		stop, start = "etcdha host stop apiserver etcd", "etcdha host start etcd apiserver"
 	}
+	if host.CheckCanDisable(o.own) != nil {
+		stop, start = "systemctl stop "+o.own.Name, "systemctl start "+o.own.Name
+	}
 	if o.own.Path == etcdflags.Manifest {
 		stop += "  # moves the manifest to " + o.stoppedPath(o.own.Path)
 	}
