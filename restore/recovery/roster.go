@@ -74,15 +74,15 @@ func (r *Roster) replaces(s *State) bool {
 }
 
 // shouldVote reports whether the host should run a voter after the recovery. It returns false for a host that ran a
-// learner. It also returns false for a host whose member was removed, with one exception: the user has named the host, and
-// the cluster has only one member left. etcd's --force-new-cluster leaves a cluster in that state.
+// learner, unless that host replaces the voters. It also returns false for a host whose member was removed, with one exception:
+// the user has named the host, and the cluster has only one member left. etcd's --force-new-cluster leaves a cluster in that state.
 func (v *View) shouldVote(h *Host, s *source) bool {
 	if len(v.Target) > 0 {
 		m := v.targetOf(h)
 		return m != nil && !m.Learner
 	}
 	if m, ok := h.memberIn(v.roster(s).Members); ok {
-		return !m.IsLearner && h.Etcd.Name != ""
+		return (!m.IsLearner || v.replacesVoters(h, s)) && h.Etcd.Name != ""
 	}
 
 	if v.hasLeft(h, s) {
@@ -97,6 +97,31 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 
 	isWanted := h.Etcd.Enabled || h.Named || slices.ContainsFunc(v.mayHaveJoined(s), h.runs)
 	return isWanted && h.Etcd.Service != ""
+}
+
+// replacesVoters reports whether the cluster is restored on the host of a learner, or has been. That happens if the learner has
+// data of the cluster, and no host of a voter is reachable.
+func (v *View) replacesVoters(h *Host, s *source) bool {
+	if s.canUseOwnData() {
+		m, isListed := h.memberIn(s.state.Members)
+		return isListed && !m.IsLearner
+	}
+
+	hasData := slices.Contains(s.hosts, h) || h.isLearner(s.state) // a backup may be newer than that data
+	isReachableVoter := func(m dbfile.Member) bool { return !m.IsLearner && v.hostOf(m) != nil }
+	return hasData && !slices.ContainsFunc(v.roster(s).Members, isReachableVoter)
+}
+
+// PromotedLearners returns a line for each learner that the recovery makes a voter.
+func (v *View) PromotedLearners() (lines []string) {
+	s := v.source()
+	for _, h := range v.Hosts {
+		m, _ := h.memberIn(s.state.Members)
+		if m.IsLearner && v.replacesVoters(h, &s) && v.shouldVote(h, &s) {
+			lines = append(lines, h.Name+" is a learner, and becomes a voter. It may lack writes that the voters have acknowledged.")
+		}
+	}
+	return lines
 }
 
 // approvedRoster returns the [Roster] to store on the hosts once the user has approved a plan. Besides the members that

@@ -3,6 +3,7 @@ package recovercmd
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -91,7 +92,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	for _, err := range plan.LeftOut {
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
 	}
-	for _, line := range append(v.ChangedMembers(), plan.Overwritten()...) {
+	for _, line := range slices.Concat(v.ChangedMembers(), v.PromotedLearners(), plan.Overwritten()) {
 		console.Printf(c.Stdout, "%s\n", line)
 	}
 	for _, u := range plan.Abandoned {
