@@ -100,6 +100,13 @@ func (l *observer) observe(ctx context.Context) (*Observation, error) {
 		for _, a := range l.answers {
 			errs = append(errs, a.listErr)
 		}
+
+		// A learner has no list, so the reason may be that the voters are down.
+		for _, endpoint := range l.options.Endpoints {
+			if a := l.asked[endpoint]; a != nil {
+				errs = append(errs, a.err)
+			}
+		}
 		return nil, errors.Join(errs...)
 	}
 

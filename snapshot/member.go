@@ -97,6 +97,11 @@ func (c *Cluster) HasLeader() bool {
 	return slices.ContainsFunc(c.Members, func(m *Member) bool { return m.Status.Leader != 0 })
 }
 
+// HasVoter reports whether any connected member is a voter.
+func (c *Cluster) HasVoter() bool {
+	return slices.ContainsFunc(c.Members, func(m *Member) bool { return !m.Status.IsLearner })
+}
+
 // EtcdConfig holds the connection options, which match etcdctl's flags. [Connect] requires Endpoints and a positive
 // CommandTimeout, which limits each short request. CACert, Cert and Key name the TLS files. User and Password are the
 // login credentials.
@@ -190,6 +195,12 @@ func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 	}
 	slices.SortStableFunc(candidates, func(a, b *Member) int { return rank(a) - rank(b) })
 
+	if !c.HasVoter() {
+		err := fail.Unsafef("no member to take a snapshot from: %s is a learner", c.Members[0])
+		return nil, fail.WithHint(fail.As(etcdclient.ErrLearner, err), "a learner may be far behind, so use the client URL of a voter\n"+
+			"if no voter is left, save the learner's data: etcdha snapshot save FILE --emergency --endpoints=%s", c.Members[0].Endpoint)
+	}
+
 	var committed uint64
 	for _, m := range c.Members {
 		if m.IsLeader() {
@@ -245,9 +256,12 @@ func (c *Cluster) awaitLeader(ctx context.Context) {
 	}
 }
 
-// rank returns a sort key that puts members on this host first, and followers before the leader.
+// rank returns a sort key that puts members on this host first, followers before the leader, and learners last.
 func rank(m *Member) int {
 	rank := 0
+	if m.Status.IsLearner {
+		rank += 4
+	}
 	if m.onHost == nil {
 		rank += 2
 	}

@@ -1,7 +1,7 @@
 // Package endpoints finds the members of a configured cluster from this host, for the daemon and for the commands.
 //
-// The configured endpoints come first. If none of them answers, the finder tries the members that the daemon has seen, and then
-// the endpoints that other programs on this host use.
+// The configured endpoints come first. If none of them answers, the finder tries the members that the daemon has seen, then
+// the endpoints that other programs on this host use, and then the voters that a learner on this host knows.
 //
 // A daemon never takes member addresses from a backup. On a cloned host, the backup would list the original cluster's members,
 // and the daemon would use them permanently. A process that runs one job and exits, such as a CronJob, has more ways to find
@@ -24,6 +24,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 const (
@@ -58,7 +59,9 @@ func (f *Finder) Known() []string {
 // Complete returns the endpoints of a connection. If none of them answers, it puts the URLs from [Finder.Others] in front.
 func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string {
 	sources := f.sources(etcd)
-	hasOthers := len(sources) > 0 || f.fallback != nil
+	if len(sources) == 0 && f.fallback == nil {
+		return slices.Concat(f.votersOfLearner(ctx, etcd).URLs, etcd.Endpoints)
+	}
 
 	// A daemon has learned the other members before its own is cut off from them. A single run has to look for them.
 	asking := ctx
@@ -66,7 +69,7 @@ func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string 
 		asking = clientv3.WithRequireLeader(ctx)
 	}
 
-	if !hasOthers || len(f.probe(asking, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
+	if len(f.probe(asking, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
 		return etcd.Endpoints
 	}
 	return slices.Concat(f.firstAnswering(asking, etcd, sources).URLs, etcd.Endpoints)
@@ -97,10 +100,19 @@ func (f *Finder) firstAnswering(ctx context.Context, etcd etcdclient.Config, sou
 		}
 	}
 
+	if found := f.votersOfLearner(ctx, etcd); len(found.URLs) > 0 {
+		return found
+	}
+
 	if f.fallback != nil {
 		return f.fromFallback(ctx, etcd)
 	}
 	return record{}
+}
+
+// votersOfLearner returns the voters that answer, if the only endpoint is a learner on this host.
+func (f *Finder) votersOfLearner(ctx context.Context, etcd etcdclient.Config) record {
+	return f.probe(ctx, etcd, record{URLs: host.VotersOfLearner(ctx, f.log, etcd)})
 }
 
 // probe tries all URLs of a record, and returns the URLs at which the record's cluster answers. If the record has no cluster

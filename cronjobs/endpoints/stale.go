@@ -26,7 +26,7 @@ func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membershi
 	var probing fail.Group
 	for i, url := range suspects {
 		probing.Go(func() {
-			if found := f.probe(ctx, etcd, record{URLs: []string{url}}); len(found.URLs) > 0 {
+			if found := f.probe(ctx, etcd, record{URLs: []string{url}}); len(found.URLs) > 0 || etcd.IsLearner(ctx, url) {
 				suspects[i] = ""
 			}
 		})

@@ -44,7 +44,7 @@ type storeCapture struct {
 }
 
 // usableEndpoints returns the endpoints from which to capture changes. It normally returns the configured endpoints. If those
-// lead to no leader but other known members do, it returns the other members; see [withFallback].
+// lead to no voter with a leader but other known members do, it returns the other members; see [withFallback].
 func (w *Worker) usableEndpoints(ctx context.Context) []string {
 	endpoints, err := withFallback(ctx, w, func(endpoints []string, id uint64) ([]string, error) {
 		cluster, err := w.connectTo(ctx, endpoints, id, slog.New(slog.DiscardHandler)) // the capture logs its own failures
@@ -53,8 +53,8 @@ func (w *Worker) usableEndpoints(ctx context.Context) []string {
 		}
 		defer cluster.Close()
 
-		if !cluster.HasLeader() {
-			return nil, errors.New("no leader")
+		if !cluster.HasVoter() || !cluster.HasLeader() {
+			return nil, errors.New("no voter with a leader")
 		}
 		return endpoints, nil
 	})

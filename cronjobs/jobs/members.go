@@ -82,7 +82,7 @@ func (w *Worker) connect(ctx context.Context) (*snapshot.Cluster, error) {
 // learner can neither serve a backup nor list the members.
 func (w *Worker) connectToVoter(ctx context.Context) (*snapshot.Cluster, error) {
 	c, err := w.connect(ctx)
-	if err != nil || slices.ContainsFunc(c.Members, func(m *snapshot.Member) bool { return !m.Status.IsLearner }) {
+	if err != nil || c.HasVoter() {
 		return c, err
 	}
 

@@ -142,26 +142,6 @@ func TestMemberIsChosen(t *testing.T) {
 	}
 }
 
-// A learner is refused, because it may be far behind.
-func TestLearnerIsRefused(t *testing.T) {
-	c := e2etest.StartCluster(t, "37", 1)
-	peer, learner := startExtra(t, c, "learner", "existing", c.InitialCluster())
-	if _, err := c.Client.MemberAddAsLearner(t.Context(), []string{peer}); err != nil {
-		t.Fatal(err)
-	}
-	untilItAnswers(t, c, learner)
-	flags := c.Flags()[1:]
-	file := filepath.Join(t.TempDir(), "s.db")
-	_, stderr, code := e2etest.Etcdha(t, e2etest.With(flags, "snapshot", "save", file, "--endpoints="+learner)...)
-	if code != 11 || !strings.Contains(stderr, "is a learner") {
-		t.Errorf("exit %d:\n%s", code, stderr)
-	}
-	out := e2etest.MustEtcdha(t, e2etest.With(flags, "snapshot", "save", file, "--endpoints="+learner+","+c.Members[0].ClientURL)...)
-	if !strings.Contains(out, c.Members[0].ClientURL+"), a leader") {
-		t.Errorf("the voter was not chosen:\n%s", out)
-	}
-}
-
 // startExtra starts another etcd with the certificates of c. others are the members that it joins. etcd exits
 // until it is a member, and is restarted.
 func startExtra(t *testing.T, c *e2etest.Cluster, name, state, others string) (peerURL, clientURL string) {

@@ -1,10 +1,12 @@
 package etcdclient
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -144,6 +146,9 @@ func Explain(endpoint string, err error) error {
 		if strings.Contains(text, e.fragment) {
 			return withProxyFailure(&endpointError{endpoint, e.reason, err}, e.hint)
 		}
+	}
+	if strings.Contains(text, rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)) {
+		return fail.WithHint(&endpointError{endpoint, ErrLearner.Error(), errors.Join(ErrLearner, err)}, learnerHint)
 	}
 	if IsTimeout(err) {
 		return fail.WithHint(&endpointError{endpoint, noAnswer, err},

@@ -50,10 +50,10 @@ func failLoginFast(
 	}
 
 	err := invoke(clientv3.WithRequireLeader(ctx), method, req, reply, conn, append(opts, grpc.WaitForReady(false))...)
-	switch etcdErr := rpctypes.Error(err); {
-	case errors.Is(etcdErr, rpctypes.ErrNoLeader):
+	switch {
+	case errors.Is(rpctypes.Error(err), rpctypes.ErrNoLeader):
 		return fmt.Errorf("%w: %w", ErrLoginNeedsQuorum, err)
-	case errors.Is(etcdErr, rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)):
+	case isLearnerRefusal(err):
 		return fmt.Errorf("%w: %w", ErrLearnerLogin, err)
 	}
 	return err

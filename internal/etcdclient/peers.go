@@ -20,8 +20,10 @@ import (
 
 // peer is an entry in the member list that etcd serves at its peer URL.
 type peer struct {
-	Name     string
-	PeerURLs []string
+	Name       string
+	PeerURLs   []string
+	ClientURLs []string
+	IsLearner  bool
 }
 
 // peerURL returns the peer URL of the member at a client endpoint. For a local member, it reads the flags of the etcd

@@ -60,6 +60,10 @@ func (c Config) MembersAt(ctx context.Context, endpoint string) (*pb.MemberListR
 
 	// MemberList needs no quorum.
 	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+	if isLearnerRefusal(err) {
+		return nil, nil
+	}
+
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unimplemented:
 		return nil, Explain(endpoint, err)

@@ -37,8 +37,7 @@ func ClientCertificate(setup *etcdflags.Setup) (cert, key string, _ error) {
 	if ca == "" || len(faults) == 0 {
 		return "", "", nil
 	}
-	return "", "", fmt.Errorf("etcd requires a client certificate, and none of its own certificates can be used:\n%s",
-		strings.Join(faults, "\n"))
+	return "", "", fmt.Errorf("etcd requires a client certificate, and its own cannot be used: %s", strings.Join(faults, "; "))
 }
 
 // clientFault returns why an etcd that trusts caFile rejects certFile from a client, or "" if no reason is known.

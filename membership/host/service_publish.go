@@ -52,8 +52,7 @@ func (s *Service) startLearner(ctx context.Context) error {
 }
 
 // hangsWithData reports whether etcd has received its data but still lets a test request time out. Once the etcd process is
-// older than maxAge, hangsWithData returns false. A request that etcd rejects at once does not count as a hang, because a
-// healthy learner on etcd 3.5 rejects it too.
+// older than maxAge, hangsWithData returns false. A request that etcd rejects at once does not count as a hang.
 func (c *Control) hangsWithData(ctx context.Context, p *Program, maxAge time.Duration, hasData func(context.Context) bool) bool {
 	started, _ := p.manager.state(ctx) // after an error, started.since is zero, so the loop does not run
 	for c.Now().Sub(started.since).Abs() < maxAge {

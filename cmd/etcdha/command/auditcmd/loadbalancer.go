@@ -156,6 +156,8 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 func serversInEtcd(ctx context.Context, c *cmdline.Call) (found []audit.APIServer) {
 	config := etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}
 	host.Connection(ctx, c.Log, &config)
+	host.UseVoters(ctx, c.Log, &config)
+
 	client := option.ConnectMembers(config)
 	defer client.Close()
 

@@ -78,6 +78,7 @@ func EndpointCommand() *cli.Command {
 // connection returns the client configuration. With --cluster, the endpoints come from the member list. Without quorum,
 // the local list of any responding member is used.
 func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
+	o.etcd.AsksLearner = !o.everyMember
 	config, err := o.etcd.Config(ctx, c)
 	if err == nil {
 		err = config.Check()

@@ -38,6 +38,9 @@ type Connection struct {
 	Hex                        bool // etcdctl's --hex: print ids as hexadecimal strings
 	isOfAPIServer              bool
 
+	// AsksLearner is set by a command that is about the endpoints themselves. A learner is then not replaced by the voters.
+	AsksLearner bool
+
 	// The fields below come from the configuration file.
 	zones           map[string]string
 	cluster         *config.Cluster // nil if the user has given endpoints
@@ -45,6 +48,7 @@ type Connection struct {
 	isOfHost        bool            // the configured cluster is this host's cluster
 	hasFileIdentity bool            // Client has certificates or a user from the file
 	undecided       error           // set if the file has several clusters, and no flag selects one
+	notApplied      func()          // if set, logs that the file describes another cluster
 }
 
 // A ConnectionFlag describes one flag for the connection to etcd. It is a row of [ConnectionTable].
@@ -295,7 +299,13 @@ func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
 // If neither the flags nor the configuration file give endpoints or a CA, Config uses the connection settings that it finds
 // on this host; see [host.FindEtcd]. If they give https:// endpoints but no credentials, Config adds certificates. It
 // prefers kubeadm's certificates, and falls back to the certificates of this host's etcd or apiserver.
+//
+// If the only endpoint is a learner on this host, the voters come before it.
 func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
+	if o.notApplied != nil {
+		o.notApplied()
+	}
+
 	config := o.Client
 	if err := o.findEndpoints(ctx, c, &config); err != nil {
 		return config, err
@@ -332,6 +342,10 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 			config.Cert = found.Cert
 			config.Key = found.Key
 		}
+	}
+
+	if !o.AsksLearner {
+		host.UseVoters(ctx, c.Log, &config)
 	}
 
 	err := o.readPassword(ctx, c, &config)

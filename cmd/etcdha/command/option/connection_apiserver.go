@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // FlagsOfAPIServer is [Connection.Flags] for a command that uses [Connection.ConfigOfAPIServer].
@@ -53,6 +54,8 @@ func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *
 			return config, err
 		}
 	}
+
+	host.UseVoters(ctx, c.Log, &config)
 
 	err := o.readPassword(ctx, c, &config)
 	explainOutages(ctx, c, config)

@@ -20,10 +20,28 @@ import (
 // setupFor returns how this host runs the etcd of some endpoints. Tests replace it.
 var setupFor = host.SetupFor
 
-// explainOutages makes the command pass its error through [explainMissingCertificate] and [ExplainOutage].
+// explainOutages makes the command pass its error through the functions that explain a failed connection.
 func explainOutages(ctx context.Context, c *cmdline.Call, config etcdclient.Config) {
 	ctx = context.WithoutCancel(ctx) // the caller may cancel ctx before the command ends
-	c.ExplainWith(func(err error) error { return ExplainOutage(ctx, config, explainMissingCertificate(config, err)) })
+	c.ExplainWith(func(err error) error {
+		err = explainMissingCertificate(config, err)
+		err = explainLearner(ctx, config, err)
+		return ExplainOutage(ctx, config, err)
+	})
+}
+
+// explainLearner names the voters in the hint of err if the only endpoint is a learner.
+func explainLearner(ctx context.Context, config etcdclient.Config, err error) error {
+	isRefused := errors.Is(err, etcdclient.ErrLearner) || errors.Is(err, etcdclient.ErrLearnerLogin)
+	if !isRefused || len(config.Endpoints) != 1 {
+		return err
+	}
+
+	voters := config.VotersOf(ctx, config.Endpoints[0])
+	if len(voters) == 0 {
+		return err
+	}
+	return fail.ReplaceHint(err, "this command needs a voter: --endpoints %s", text.Quote(strings.Join(voters, ",")))
 }
 
 // explainMissingCertificate replaces err if this host's etcd has rejected a connection without a client certificate, and none of

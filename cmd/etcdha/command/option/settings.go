@@ -210,6 +210,8 @@ func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Setti
 		}
 	}
 
+	o.etcd.noteOtherCluster(c, r, s)
+
 	if cmp.Or(s.Cluster, s.Live) == nil && !slices.ContainsFunc(f.Stores, r.namesStore) {
 		o.store.useIdentitiesForFiles(f)
 		return Settings{}, nil

@@ -54,7 +54,7 @@ type request struct {
 	name         string // the cluster's name, or "" if none is given
 	givesStores  bool
 	givesMembers bool
-	namesHosts   bool // the user has named other hosts, which run the members and have not been contacted yet
+	asksHosts    bool // the command asks the hosts themselves whether they belong to the configured cluster
 
 	namesStore func(config.Store) bool
 	hasMembers func() bool                // reports whether the user or this host provides endpoints
@@ -68,7 +68,8 @@ func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 		r.saves = o.seal != nil && o.etcd != nil
 		given := store.given(c)
 		r.givesStores = len(given) > 0
-		r.namesHosts = store.NamesHosts != nil && store.NamesHosts()
+		givesData := r.givesStores || len(c.Args) > 0
+		r.asksHosts = store.NamesHosts != nil && (store.NamesHosts() || !givesData)
 		r.namesStore = func(s config.Store) bool {
 			return slices.ContainsFunc(given, func(url string) bool { return store.matches(url, s) })
 		}
@@ -97,7 +98,7 @@ func (r *request) choose(s *Settings, f *config.File) error {
 
 	// If the command would work without the configuration file, it must connect to the same members as it would without the
 	// file.
-	ignoresHost := s.isRequired || r.namesHosts
+	ignoresHost := s.isRequired || r.asksHosts
 	fileGivesMembers := !r.givesMembers && (ignoresHost || !r.hasMembers())
 	switch {
 	case fileGivesMembers && len(named) == 1:

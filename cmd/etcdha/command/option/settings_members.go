@@ -27,24 +27,30 @@ func (r *request) addMembers(ctx context.Context, c *cmdline.Call, connFlags *Co
 	endpoints := sync.OnceValue(func() []string { return connFlags.ownEndpoints(ctx, c) })
 	r.hasMembers = func() bool { return len(endpoints()) > 0 || checkVariables() != nil }
 	r.isLive = func(cluster *config.Cluster) bool {
-		return belongToCluster(ctx, endpoints(), cluster) && !lacksTLS(ctx, endpoints()[0], cluster)
+		return belongToCluster(ctx, endpoints(), cluster) && !lacksTLS(ctx, endpoints(), cluster, r.givesMembers)
 	}
 }
 
-// lacksTLS reports whether the cluster is configured with TLS, but the etcd at the endpoint answers without TLS. This
+// lacksTLS reports whether the cluster is configured with TLS, but the etcd at the endpoints answers without TLS. This
 // mismatch happens with the default configuration file from the etcdha package. That file assumes that every host runs
 // kubeadm's etcd at the usual address.
-func lacksTLS(ctx context.Context, endpoint string, cluster *config.Cluster) bool {
-	if slices.ContainsFunc(cluster.Endpoints, host.IsNotHTTPS) || !host.IsNotHTTPS(endpoint) {
+//
+// Unless the user has given the endpoints, only a configured address counts. etcd may listen at a second address without TLS.
+func lacksTLS(ctx context.Context, endpoints []string, cluster *config.Cluster, areGiven bool) bool {
+	if !areGiven {
+		isConfigured := func(url string) bool { return overlap(ctx, []string{url}, cluster.Endpoints) }
+		endpoints = filter(withAliases(ctx, endpoints), isConfigured)
+	}
+	if len(endpoints) == 0 || slices.ContainsFunc(cluster.Endpoints, host.IsNotHTTPS) || !host.IsNotHTTPS(endpoints[0]) {
 		return false
 	}
-	return strings.HasPrefix(endpoint, "http://") || etcdclient.Config{InsecureTransport: true}.Answers(ctx, endpoint) == nil
+	return strings.HasPrefix(endpoints[0], "http://") || etcdclient.Config{InsecureTransport: true}.Answers(ctx, endpoints[0]) == nil
 }
 
 func (o *Connection) givesMembers() bool { return len(o.Endpoints()) > 0 || o.domain != "" }
 
 // ownEndpoints returns the endpoints that [Connection.Config] would use without a configuration file. It returns nil if
-// that is the default endpoint, and nothing listens there.
+// that is the default endpoint, and nothing listens there. If something does, the result stands for that port at every address.
 func (o *Connection) ownEndpoints(ctx context.Context, c *cmdline.Call) []string {
 	if o.givesMembers() {
 		var given etcdclient.Config
@@ -64,7 +70,7 @@ func (o *Connection) ownEndpoints(ctx context.Context, c *cmdline.Call) []string
 		return nil
 	}
 	defer conn.Close()
-	return []string{host.DefaultEndpoint}
+	return []string{host.DefaultEndpoint, strings.Replace(host.DefaultEndpoint, "127.0.0.1", "0.0.0.0", 1)}
 }
 
 // belongToCluster reports whether any of the endpoints is known to be a member of the configured cluster. It compares
@@ -75,13 +81,7 @@ func belongToCluster(ctx context.Context, endpoints []string, cluster *config.Cl
 		return false
 	}
 
-	known := append([]string{cluster.Local}, cluster.Endpoints...)
-	listening := etcdflags.Values(etcdflags.OfHost("/").Flags, "listen-client-urls")
-	for _, ofOneCluster := range [][]string{listening, hostConnection().Endpoints} {
-		if overlap(ctx, known, ofOneCluster) {
-			known = append(known, ofOneCluster...)
-		}
-	}
+	known := withAliases(ctx, append([]string{cluster.Local}, cluster.Endpoints...))
 	if overlap(ctx, endpoints, known) {
 		return true
 	}
@@ -91,7 +91,20 @@ func belongToCluster(ctx context.Context, endpoints []string, cluster *config.Cl
 		client.Endpoints = hostEndpoints(ctx, slog.New(slog.DiscardHandler))
 	}
 	client.Endpoints = withOtherMembers(ctx, slog.New(slog.DiscardHandler), cluster, client)
-	return overlap(ctx, endpoints, slices.Concat(client.Endpoints, client.Advertised(ctx)))
+	return overlap(ctx, endpoints, withAliases(ctx, slices.Concat(client.Endpoints, client.Advertised(ctx))))
+}
+
+// withAliases returns the URLs of a cluster, followed by the other URLs that this host's files give for the same cluster.
+func withAliases(ctx context.Context, urls []string) []string {
+	flags := etcdflags.OfHost("/").Flags
+	ofMember := slices.Concat(etcdflags.Values(flags, "listen-client-urls"), etcdflags.Values(flags, "advertise-client-urls"))
+
+	for _, ofOneCluster := range [][]string{ofMember, hostConnection().Endpoints} {
+		if overlap(ctx, urls, ofOneCluster) {
+			urls = slices.Concat(urls, ofOneCluster)
+		}
+	}
+	return urls
 }
 
 // overlap reports whether two lists of endpoints have an address and a port in common.
@@ -106,7 +119,8 @@ func overlap(ctx context.Context, a, b []string) bool {
 	return common(a, b) || common(addresses(ctx, a), addresses(ctx, b))
 }
 
-// addresses returns each endpoint as HOST:PORT, once with its host name and once with each IP address of that name.
+// addresses returns each endpoint as HOST:PORT, once with its host name and once with each IP address of that name. An
+// unspecified address, such as 0.0.0.0, stands for all addresses of this host.
 func addresses(ctx context.Context, endpoints []string) (all []string) {
 	ctx, cancel := context.WithTimeout(ctx, LiveTimeout)
 	defer cancel()
@@ -124,6 +138,10 @@ func addresses(ctx context.Context, endpoints []string) (all []string) {
 		}
 
 		resolved, _ := host.LookupHost(ctx, name) // if DNS fails, only the name is compared
+		if net.ParseIP(name).IsUnspecified() {
+			resolved, _ = host.Addresses() // after an error, only the name is compared
+		}
+
 		for _, address := range append(resolved, strings.ToLower(name)) {
 			all = append(all, net.JoinHostPort(address, port))
 		}
@@ -143,6 +161,32 @@ func hostEndpoints(ctx context.Context, log *slog.Logger) []string {
 	own := etcdclient.Config{InsecureTransport: true}
 	host.Connection(ctx, log, &own)
 	return own.Endpoints
+}
+
+// noteOtherCluster makes a command that connects say that it does not use the connection in the default configuration file.
+// The unedited file of the package describes no cluster yet, and the name of another cluster is a clear choice.
+func (o *Connection) noteOtherCluster(c *cmdline.Call, r *request, s Settings) {
+	if o == nil || s.Live != nil || o.undecided != nil {
+		return
+	}
+
+	isMeant := slices.ContainsFunc(s.content.Clusters, func(cluster config.Cluster) bool { return r.name == "" || r.name == cluster.Name })
+	isOwn, _ := HasOwnConfig(s.File) // the file was just read
+	if !s.IsDefault || !isOwn || !isMeant {
+		return
+	}
+
+	o.notApplied = sync.OnceFunc(func() {
+		line := "not using the connection in " + s.File + ", because its cluster does not seem to include "
+		switch {
+		case c.IsTyped("endpoints", "discovery-srv"):
+			c.Log.Info(line + "the given endpoints")
+		case r.givesMembers:
+			c.Log.Warn(line+"the endpoints in the environment", "hint", "to use it, unset the variable with the endpoints")
+		default:
+			c.Log.Warn(line+"this host's etcd", "hint", "to use it, pass --config "+s.File)
+		}
+	})
 }
 
 // use fills in the connection from the configuration file.

@@ -139,6 +139,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		writer = new(option.Writer)
 	}
 
+	o.etcd.AsksLearner = s.Emergency
 	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return err
