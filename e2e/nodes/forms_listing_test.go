@@ -39,8 +39,7 @@ const accountFiles = `^/etc/(passwd|group|g?shadow|\.pwd\.lock)-?$`
 // namedInWords has the files for which a phrase of the plan stands.
 var namedInWords = map[string]*regexp.Regexp{
 	"create the user":             regexp.MustCompile(accountFiles),
-	"keep a lock file":            regexp.MustCompile(`/\.etcdha-host\.lock$`),
-	"/var/lib/etcdha-*":           regexp.MustCompile(`^/var/lib/etcdha-(members\.json|new-member)$`),
+	"/var/lib/etcdha-*":           regexp.MustCompile(`^/var/lib/etcdha-(members\.json|new-member|unit)$`),
 	"with its own user":           regexp.MustCompile(accountFiles),
 	"start etcd at each boot":     regexp.MustCompile(`^/etc/systemd/system/(multi-user\.target\.wants/.*etcd.*|etcd\d)\.service$`),
 	"set up the etcdha service":   regexp.MustCompile(`/etcdha(\.service|/|$)`),

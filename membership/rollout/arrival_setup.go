@@ -113,7 +113,7 @@ func (r *Rollout) describeNeeds(a *arrival, w *Work) {
 	}
 	w.addPaths(a.host, "copy %s", a.needs.Shared)
 	w.addPaths(a.host, "give %s to the user of etcd", a.needs.Keys)
-	w.add(a.host, "keep a lock file, and records in /var/lib/etcdha-*")
+	w.add(a.host, "keep records in /var/lib/etcdha-*")
 }
 
 // occupied returns the paths in needed at which the host already has a different file.
