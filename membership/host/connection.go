@@ -99,8 +99,8 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 		return etcdclient.Config{Endpoints: []string{ownURL(listening)}, CACert: i.CACert, Cert: i.Cert, Key: i.Key}, i.Name
 	}
 
-	if listening := setup.Value("listen-client-urls"); f == nil && (listening == "" || strings.ContainsAny(listening, "$%")) {
-		setup = setup.AsRunning()
+	if f == nil {
+		setup = AsListening(setup)
 	}
 
 	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)
@@ -124,6 +124,14 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 		found.Key = kubeadm.Key
 	}
 	return found, source
+}
+
+// AsListening returns the setup of the running etcd if the host's files do not show where it listens, and else the given setup.
+func AsListening(setup *etcdflags.Setup) *etcdflags.Setup {
+	if listening := setup.Value("listen-client-urls"); listening == "" || strings.ContainsAny(listening, "$%") {
+		return setup.AsRunning()
+	}
+	return setup
 }
 
 // fileOf takes the name of an etcd setting whose value is a file, and returns that file's path on the host. If the path

@@ -38,7 +38,7 @@ func VotersOfLearner(ctx context.Context, log *slog.Logger, config etcdclient.Co
 
 // othersInDataDir returns the client URLs of the other members in the data directory of the member at a local endpoint.
 func othersInDataDir(ctx context.Context, log *slog.Logger, endpoint string) []string {
-	stored := MembersIn(ctx, log, cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default), endpoint)
+	stored := MembersIn(ctx, log, cmp.Or(AsListening(etcdflags.OfHost("/")).DataDir(), datadir.Default), endpoint)
 	if !etcdclient.HasPortOf(stored.OwnURLs, endpoint) { // the endpoint is a second etcd, or a tunnel
 		return nil
 	}

@@ -52,15 +52,18 @@ func explainMissingCertificate(config etcdclient.Config, err error) error {
 	}
 
 	setup, setupErr := setupFor(config.Endpoints)
-	if setupErr != nil || !host.IsAmong(setup, config.Endpoints) {
+	if setupErr != nil {
+		return err
+	}
+
+	setup = host.AsListening(setup)
+	_, _, missing := host.ClientCertificate(setup)
+	usesTLS := slices.ContainsFunc(config.Endpoints, func(url string) bool { return !host.IsNotHTTPS(url) })
+	if missing == nil || !usesTLS || !host.IsAmong(setup, config.Endpoints) {
 		return err
 	}
 
 	own, _ := host.FindEtcd(nil, setup, "")
-	_, _, missing := host.ClientCertificate(setup)
-	if missing == nil || !slices.ContainsFunc(config.Endpoints, func(url string) bool { return !host.IsNotHTTPS(url) }) {
-		return err
-	}
 	return fail.WithHint(missing,
 		"pass a certificate that the CA for clients has signed:\n  --endpoints %s --cacert %s --cert FILE --key FILE",
 		strings.Join(config.Endpoints, ","), text.Quote(cmp.Or(config.CACert, own.CACert)))

@@ -94,9 +94,9 @@ func belongToCluster(ctx context.Context, endpoints []string, cluster *config.Cl
 	return overlap(ctx, endpoints, withAliases(ctx, slices.Concat(client.Endpoints, client.Advertised(ctx))))
 }
 
-// withAliases returns the URLs of a cluster, followed by the other URLs that this host's files give for the same cluster.
+// withAliases returns the URLs of a cluster, followed by the other URLs that this host has for the same cluster.
 func withAliases(ctx context.Context, urls []string) []string {
-	flags := etcdflags.OfHost("/").Flags
+	flags := host.AsListening(etcdflags.OfHost("/")).Flags
 	ofMember := slices.Concat(etcdflags.Values(flags, "listen-client-urls"), etcdflags.Values(flags, "advertise-client-urls"))
 
 	for _, ofOneCluster := range [][]string{ofMember, hostConnection().Endpoints} {
