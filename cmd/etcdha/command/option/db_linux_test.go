@@ -42,9 +42,11 @@ func TestTakeSnapshotVerifiesOnce(t *testing.T) {
 	config := etcdtest.Cluster(t, throwaway.Options{Members: 1}).Config() // another process, whose reads do not count
 	client := must.Get(config.Dial(config.Endpoints[0]))
 	defer client.Close()
-	for i := range 8 {
-		must.Get(client.Put(t.Context(), strconv.Itoa(i), strings.Repeat("x", 1<<20)))
+	for i := range 256 {
+		must.Get(client.Put(t.Context(), strconv.Itoa(i), strings.Repeat("x", 32<<10)))
 	}
+	// Free pages are not verified, and their number depends on when etcd has committed.
+	must.Get(client.Defragment(t.Context(), config.Endpoints[0]))
 
 	c := new(cmdline.Call)
 	c.Log, c.Now = slog.New(slog.DiscardHandler), time.Now
