@@ -46,7 +46,7 @@ func judgeNodeCount(o *observation, r *Result) {
 		remedy = "set up apiservers and etcd members on more hosts until there are three of each"
 	}
 	if o.etcd != nil && o.etcd.Layout() == advice.Nodes {
-		remedy += "\n" + advice.Nodes.Add(advice.NewHost)
+		remedy = strings.TrimSpace(remedy + "\n" + o.etcd.AddVoterRemedy())
 	}
 
 	switch len(hosts) {

@@ -17,11 +17,11 @@ func (o *Observation) toleranceRemedy(count quorum.Count) string {
 	case count.Able < count.Voters:
 		return o.logAdvice()
 	}
-	return o.addVoterRemedy()
+	return o.AddVoterRemedy()
 }
 
-// addVoterRemedy returns advice on how to get one more voter. A learner comes first, because etcd refuses a second one.
-func (o *Observation) addVoterRemedy() string {
+// AddVoterRemedy returns advice on how to get one more voter. A learner comes first, because etcd refuses a second one.
+func (o *Observation) AddVoterRemedy() string {
 	const purpose = "to add a voter"
 
 	learner := o.find(func(m *Member) bool { return m.Learner })
@@ -43,7 +43,7 @@ func (o *Observation) EvenVotersRemedy() string {
 		return ""
 	}
 
-	remedy := o.addVoterRemedy()
+	remedy := o.AddVoterRemedy()
 	if o.acceptsForEachVoter(Remove) {
 		remedy += "\nor remove a voter: " + o.Layout().Remove(advice.AnyMember)
 	}

@@ -118,7 +118,7 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 	}
 	return fail.WithHint(fail.Usagef("member %s advertises the peer URL %s, which other hosts cannot reach", local.Label(),
 		strings.Join(local.PeerURLs, ",")),
-		"first set its peer URL to the address of its host: %s", advice.Update(local.Label(), advice.AnyURL))
+		"first set the peer URL of %s to the address of its host: %s", local.Label(), advice.Update(local.Label(), advice.AnyURL))
 }
 
 func onlyLoopback(urls []string) bool {

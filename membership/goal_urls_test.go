@@ -11,7 +11,7 @@ func TestPeerURLsThatCannotWork(t *testing.T) {
 	const (
 		restored    = "m1 leader peer=http://localhost:2380 client=http://localhost:2379"
 		unreachable = "member m1 advertises the peer URL http://localhost:2380, which other hosts cannot reach | " +
-			"first set its peer URL to the address of its host: etcdha member update m1 --peer-urls=URL"
+			"first set the peer URL of m1 to the address of its host: etcdha member update m1 --peer-urls=URL"
 	)
 	clients := []string{"https://192.0.2.4:2379"}
 	clientPort := "https://192.0.2.4:2379 is not a peer URL: 2379 is the client port of m1 | use the peer port, such as 2380"

@@ -26,7 +26,7 @@ func TestNodeThatDiesWhileItJoinsIsRemovedAsANode(t *testing.T) {
 			{Listed: Listed{ID: 1, Name: "cp1"}, Status: &Status{Leader: 1}, CaughtUp: true},
 			{Listed: Listed{ID: 2, Name: "cp2", Learner: true}},
 		},
-		nodes:   []string{"cp1"}, changingNodes: []string{"cp2"},
+		nodes: []string{"cp1"}, changingNodes: []string{"cp2"},
 	}
 	expect.Contains(t, o.downRemedy(o.Member(2)), "etcdha member remove cp2 --ssh --control-plane --gone=cp2")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -305,5 +306,5 @@ func (o *Observation) checkOutage(m *Member, action string) (warning string, err
 			m.Label(), action), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),
-		"add a voter first: %s", o.addVoterRemedy())
+		"%s", strings.TrimSpace("the cluster needs one more voter\n"+o.AddVoterRemedy()))
 }

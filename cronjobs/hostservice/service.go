@@ -251,8 +251,12 @@ func (s *Installer) installUnit(ctx context.Context) error {
 	}
 
 	if isHidden(self) {
+		path, err := host.PlaceProgram(programName, "")
+		if err != nil {
+			return err
+		}
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
-			"install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
+			"install -D %s %s && %[2]s init", text.Quote(self), path)
 	}
 	return CreateFile(unitFile, systemd.UnitFor(unitQuote(self)), publicMode)
 }

@@ -94,7 +94,7 @@ func TestAudit(t *testing.T) {
 	if want := "etcd has only one voter. If it fails, the cluster stops (and "; !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got the error %q, want the prefix %q", err, want)
 	}
-	expect.Contains(t, fail.Hint(err), "etcdha member add")
+	expect.Contains(t, fail.Hint(err), "to add a voter, first")
 	verdicts := make(map[string]string)
 	for _, r := range seen.Results {
 		verdicts[r.ID] = r.Verdict

@@ -141,7 +141,7 @@ func (p Program) install(ctx context.Context, d Destination, system string) (*Co
 		return nil, fail.WithHint(fmt.Errorf(
 			"%s is not installed on the host (%s), and the local binary cannot be copied there: it is built for %s/%s", p.Version, system,
 			runtime.GOOS, runtime.GOARCH),
-			"install this version there, as /usr/local/bin/etcdha, or run the command on one of the hosts")
+			"install this version there, in a directory of the PATH, or run the command on one of the hosts")
 	}
 
 	self, err := os.Open(p.File)

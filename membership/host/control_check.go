@@ -46,7 +46,12 @@ func (p *Program) begin(starts bool) error {
 	if err := CheckCanDisable(p.setup); err != nil {
 		return err
 	}
-	return RecordUnit()
+
+	// A full disk must not prevent a recovery if the unit can be found without the record.
+	if err := RecordUnit(); err != nil && !p.setup.ShowsEtcd() {
+		return err
+	}
+	return nil
 }
 
 // lockFile serializes stops and starts on this host. /run is writable even where /etc is not.

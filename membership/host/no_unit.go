@@ -8,8 +8,6 @@ import (
 	"os/user"
 	"path"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/prometheus/procfs"
@@ -85,11 +83,7 @@ func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
 	itsRoot, _ := os.Stat(fmt.Sprintf("/proc/%d/root", p.PID))
 	isPlainEtcd := os.SameFile(ourRoot, itsRoot) && path.Base(p.program) == "etcd"
 
-	groups, _ := p.Cgroups() // if the cgroups are unreadable, assume no service
-	isService := slices.ContainsFunc(groups, func(g procfs.Cgroup) bool {
-		return path.Ext(g.Path) == ".service" && properties(ctx, path.Base(g.Path))["MainPID"] == strconv.Itoa(p.PID)
-	})
-	if !isPlainEtcd || isService {
+	if !isPlainEtcd || etcdflags.UnitOf(p.Proc) != "" {
 		return false
 	}
 

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -57,5 +55,5 @@ func IsOnReadOnlyDisk(name string) bool {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && dir != name {
 		return IsOnReadOnlyDisk(dir)
 	}
-	return errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS)
+	return isReadOnly(dir)
 }

@@ -88,6 +88,7 @@ type Etcd struct {
 	Version    string        // the etcd version at the next start; "" if unknown
 	Owner      datadir.Owner // the cluster and member that own the data; zero if there is no data
 	CanListen  bool          // the host has the addresses at which etcd listens; a clone or a moved host may lack them
+	IsRunning  bool
 	NeedsGuard bool
 	IsPod      bool
 	Program    string // see [etcdflags.Setup.Program]
@@ -151,6 +152,7 @@ func localEtcd() Etcd {
 		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err), IsPod: setup.Image != "", Program: setup.Program(),
 		CanListen: host.CheckAddresses(setup) == nil,
 	}
+	e.IsRunning = etcdflags.ProcessOf(e.Owner, func() *etcdflags.Setup { return setup }) != 0
 	e.Unmanageable = remote.NewFailure(host.CheckManageable(setup))
 	if setup.Installer != nil {
 		e.Warning, e.Configure = setup.Installer.Members, setup.Installer.Configure

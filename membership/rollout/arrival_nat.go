@@ -41,8 +41,8 @@ func (r *Rollout) hasMembersBehindNAT(ctx context.Context) bool {
 	return err == nil && other.isBehindNAT(ctx, addressOf(members[i].PeerURLs))
 }
 
-// reachConfiguredMember finds out whether h is a member's host behind NAT, or a clone of that host. Both are set up for an address
-// that is on none of their interfaces. Afterwards, [machine.hasOwnSetup] tells them apart.
+// reachConfiguredMember logs in at the address that h is set up for, if that address is on none of its interfaces. Behind NAT, the login
+// leads to h, and adds the address to its aliases. On a clone, it leads to the original. [machine.hasOwnSetup] then tells them apart.
 func (r *Rollout) reachConfiguredMember(ctx context.Context, h *machine) {
 	m := r.seen.MemberAt(h.peerURLs())
 	if m == nil || !h.Etcd.CanListen || h.hasOwnSetup(ctx) {

@@ -81,6 +81,24 @@ func TestACloneIsNotTakenForAHostBehindNAT(t *testing.T) {
 	}
 }
 
+func TestACloneDoesNotStandInForAHostWithoutSSH(t *testing.T) {
+	var members string
+	for _, n := range []int{2, 3, 4} {
+		members += fmt.Sprintf("m%d peer=https://192.0.2.%[1]d:2380 client=https://192.0.2.%[1]d:2379\n", n)
+	}
+	s := newSite(t, members).behindNAT(true)
+
+	clone, original := s.host("m1"), s.host("m3")
+	clone.flags, clone.owner, clone.isClone = original.flags, original.owner, true
+	original.isDown = true // its etcd still answers
+	before := s.state()
+
+	_, err := s.do("remove m3")
+
+	expect.Contains(t, err, "no route to host")
+	s.isAt(before)
+}
+
 func TestAnAddressForSSHIsNotAdvertisedUnlessTheMembersAreBehindNAT(t *testing.T) {
 	s := newSite(t, three)
 	s.host("m4").private = "198.51.100.4"

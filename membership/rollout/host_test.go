@@ -28,6 +28,7 @@ type fakeHost struct {
 	name, address string
 	private       string // behind NAT, the address on its interface
 	isDown        bool
+	isClone       bool   // it has the data of a member, but runs no etcd
 	hostname      string // "": its name
 	etcdha        string // the installed version
 	holder        *remote.Holder
@@ -227,6 +228,7 @@ func (h *fakeHost) look() provision.Report {
 	}
 
 	r.Etcd.NeedsGuard = h.needsGuard
+	r.Etcd.IsRunning = h.owner.Member != 0 && !h.isClone
 	if r.Etcd.Owner = h.owner; h.flags != nil {
 		r.Etcd.File, r.Etcd.Flags, r.Etcd.Version, r.Etcd.Program = "etcd.service", h.flags, h.version, provision.Program
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 const (
@@ -181,7 +182,7 @@ func (r *Rollout) reach(ctx context.Context, t remote.Target) (*machine, error) 
 
 	// ssh need not lead from a host to itself. The local host comes last, because it may be a clone.
 	isUnreachable := err != nil && !remote.IsLockedOut(err)
-	if isUnreachable && r.local != nil && r.local.Has(ctx, t.Address) {
+	if isUnreachable && r.hasMemberHere(ctx, t.Address) {
 		h, err = r.local, nil
 	}
 	if err != nil {
@@ -192,6 +193,18 @@ func (r *Rollout) reach(ctx context.Context, t remote.Target) (*machine, error) 
 		h.aliases = append(h.aliases, t.Address)
 	}
 	return h, nil
+}
+
+// hasMemberHere reports whether this host has the data of the member at an address. If that member answers although no etcd runs here,
+// this host is a clone.
+func (r *Rollout) hasMemberHere(ctx context.Context, address string) bool {
+	if r.local == nil || !r.local.Has(ctx, address) {
+		return false
+	}
+
+	m := r.seen.Member(quorum.ID(r.local.Etcd.Owner.Member))
+	runsElsewhere := m != nil && m.Status != nil && !r.local.Etcd.IsRunning
+	return !runsElsewhere
 }
 
 // logIn tries the ways to a target over ssh.

@@ -99,8 +99,8 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 	return isWanted && h.Etcd.Service != ""
 }
 
-// replacesVoters reports whether the cluster is restored on the host of a learner, or has been. That happens if the learner has
-// data of the cluster, and no host of a voter is reachable.
+// replacesVoters reports whether the learner on a host becomes a voter in this recovery. That happens if the learner has data of the
+// cluster, and no host of a voter is reachable. After the restore, the new data already lists it as a voter.
 func (v *View) replacesVoters(h *Host, s *source) bool {
 	if s.canUseOwnData() {
 		m, isListed := h.memberIn(s.state.Members)

@@ -35,7 +35,7 @@ func (s *Setup) otherUnits() (found []*Setup) {
 		}
 
 		other.readUnit()
-		if other.isWitnessed || other.ShowsEtcd() {
+		if other.ShowsEtcd() || other.isWitnessed && !other.isJob() {
 			found = append(found, other)
 		}
 	}
@@ -57,7 +57,7 @@ func (s *Setup) witnessedUnits() (names []string) {
 	return names
 }
 
-// Record returns the text for [UnitRecord], or "" if this etcd is found without a record.
+// Record returns the text for [UnitRecord], or "" for etcd.service and for a unit that is not installed.
 func (s *Setup) Record() string {
 	if s.Unit == nil || s.Name == mainName || !s.isInstalled() {
 		return ""
@@ -65,8 +65,8 @@ func (s *Setup) Record() string {
 	return s.Name + ".service\n"
 }
 
-// hasReplaced reports whether this unit has taken the place of a disabled etcd.service, as opposed to running a second etcd beside
-// it. It has if it uses the data directory of that unit, or the port of a package's unit that nobody has configured.
+// hasReplaced reports whether this unit is the successor of a disabled etcd.service, and not a second etcd. A successor uses the
+// data directory of that unit, or the port of a package's unit that nobody has configured.
 func (s *Setup) hasReplaced(usual *Setup) bool {
 	if !s.isWitnessed {
 		return false

@@ -96,6 +96,8 @@ func TestWhichUnitIsTheMainEtcd(t *testing.T) {
 		"root's process":                {unitFile("kv", opaque), serverIn("kv", "0"), "kv"},
 		"a stranger's process":          {unitFile("app", opaque), serverIn("app", strangerID), ""},
 		"any user in a unit for etcd":   {unitFile("etcd3", opaque), serverIn("etcd3", strangerID), "etcd3"},
+		"the etcd of a job":             {unitFile("check", "Type=oneshot\n"+opaque), serverIn("check", "0"), ""},
+		"the etcd of a timer's job":     {unitFile("check", opaque) + "-- etc/systemd/system/check.timer --\n", serverIn("check", "0"), ""},
 		"a process without a unit":      {unitFile("ssh", opaque), serverIn("", "0"), ""},
 		"the record of a deleted unit":  {recordOf("kv"), server{}, ""},
 		"beside an enabled unit":        {packaged + enabled + other("--data-dir=/e"), serverIn("kv", "0"), "etcd"},

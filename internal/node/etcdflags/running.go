@@ -25,7 +25,7 @@ import (
 type server struct {
 	pid     int
 	uid     string
-	unit    string // the unit that exists to run this process, without ".service", or ""
+	unit    string // see [UnitOf]
 	flags   []string
 	workDir string
 }
@@ -49,7 +49,7 @@ func runningServers() (all []server) {
 		flags := OfProcess(process.PID)
 		workDir, err := process.Cwd()
 		if flags != nil && err == nil {
-			all = append(all, server{pid: process.PID, uid: userOf(process.PID), unit: unitOf(process), flags: flags, workDir: workDir})
+			all = append(all, server{pid: process.PID, uid: userOf(process.PID), unit: UnitOf(process), flags: flags, workDir: workDir})
 		}
 	}
 	return all
@@ -61,10 +61,11 @@ func sharesNetwork(pid int) bool {
 	return err == nil && ours == theirs
 }
 
-// unitOf returns the name of the service whose main process is the given process, or has started it through shells.
+// UnitOf returns the name of the service whose main process is the given process, or has started it through shells.
+// The name has no ".service". It is "" if there is no such service.
 //
 // The cgroup alone is not enough. An etcd that was started by hand is in the cgroup of sshd or cron, and etcdha must never stop those.
-func unitOf(process procfs.Proc) string {
+func UnitOf(process procfs.Proc) string {
 	groups, _ := process.Cgroups() // the process may have ended
 	for _, group := range groups {
 		name, isService := strings.CutSuffix(path.Base(group.Path), ".service")

@@ -18,8 +18,13 @@ func (s *Setup) ShowsEtcd() bool {
 		return true
 	}
 
-	isJob := s.Unit == nil || s.Unit.Setting("Type") == "oneshot"
-	return !isJob && scriptStartsServer(s.script())
+	return !s.isJob() && scriptStartsServer(s.script())
+}
+
+// isJob reports whether a unit is meant to end. It may run a temporary etcd, as for the test of a backup.
+func (s *Setup) isJob() bool {
+	hasTimer := systemdunit.Host{FS: s.host}.Find(s.Name+".timer") != ""
+	return s.Unit == nil || s.Unit.Setting("Type") == "oneshot" || hasTimer
 }
 
 // script returns the text that a shell runs for the unit: the argument of sh -c, or the content of a wrapper script.

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/payload"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -296,8 +297,8 @@ func pingURLs(f *config.File) (urls []string) {
 func (s *setup) hasTypedEndpoint(c config.Cluster) bool {
 	typed := cmdline.SplitLists(s.Typed["endpoints"]...)
 	return slices.ContainsFunc(c.Endpoints, func(url string) bool {
-		_, address, _ := strings.Cut(url, "://")
-		return slices.Contains(typed, url) || slices.Contains(typed, address)
+		e, _ := etcdclient.ParseEndpoint(url) // the configuration has only valid endpoints
+		return slices.Contains(typed, url) || slices.Contains(typed, e.Address)
 	})
 }
 

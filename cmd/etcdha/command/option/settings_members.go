@@ -163,8 +163,8 @@ func hostEndpoints(ctx context.Context, log *slog.Logger) []string {
 	return own.Endpoints
 }
 
-// noteOtherCluster makes a command that connects say that it does not use the connection in the default configuration file.
-// The unedited file of the package describes no cluster yet, and the name of another cluster is a clear choice.
+// noteOtherCluster prepares a log line for a command that connects without the settings in the default configuration file. There is no
+// such line if the file is the package's example, or if the user has named a cluster that is not in the file.
 func (o *Connection) noteOtherCluster(c *cmdline.Call, r *request, s Settings) {
 	if o == nil || s.Live != nil || o.undecided != nil {
 		return
