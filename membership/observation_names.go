@@ -2,15 +2,17 @@ package membership
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Named returns the listed member with the given name, hexadecimal id, peer URL, or host of a peer URL. It returns a usage error
+// Named returns the listed member with the given name, hexadecimal id, URL, HOST:PORT or IP address. It returns a usage error
 // unless exactly one member matches.
 func (o *Observation) Named(who string) (*Member, error) {
 	switch found := o.matching(who); {
@@ -26,7 +28,7 @@ func (o *Observation) Named(who string) (*Member, error) {
 }
 
 // matching returns the listed members that the user may mean. Names take priority, because a name such as "abc" is also a valid
-// id, and a valid host.
+// id.
 func (o *Observation) matching(who string) []*Member {
 	id, err := strconv.ParseUint(who, 16, 64)
 
@@ -42,9 +44,13 @@ func (o *Observation) matching(who string) []*Member {
 	return nil
 }
 
-// hasAddress reports whether address is a peer URL of m, or the host of one.
+// hasAddress reports whether address is a URL of m, with or without its scheme, or the IP address in a peer URL.
+//
+// A bare DNS name does not count. It may be the name of a removed member, and a repeated command would then remove the successor.
 func (m *Member) hasAddress(address string) bool {
-	return slices.Contains(m.PeerURLs, address) || slices.Contains(etcdclient.Hosts(m.PeerURLs...), address)
+	isURL := func(url string) bool { return url == address || strings.HasSuffix(url, "://"+address) }
+	isIP := net.ParseIP(address) != nil && slices.Contains(etcdclient.Hosts(m.PeerURLs...), address)
+	return isIP || slices.ContainsFunc(slices.Concat(m.PeerURLs, m.ClientURLs), isURL)
 }
 
 // absenceNotes returns a note if no member has this name, id or address.

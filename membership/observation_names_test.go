@@ -20,13 +20,21 @@ func TestEachWayToNameAMember(t *testing.T) {
 	o := observe(t, membershiptest.New(t, namedCluster))
 
 	for who, want := range map[string]string{
-		"m2": "m2", "abc": "abc", "0abc": "m2", "192.0.2.1": "m1", "192.0.2.12": "m2", "m2.example.com": "m2",
-		"2001:db8::3": "abc", "https://192.0.2.4:2480": "m5",
+		"m2": "m2", "abc": "abc", "0abc": "m2", "192.0.2.1": "m1", "192.0.2.12": "m2", "m2.example.com:2380": "m2",
+		"2001:db8::3": "abc", "https://192.0.2.4:2480": "m5", "192.0.2.1:2379": "m1",
 	} {
 		m, err := o.Named(who)
 		expect.NoError(t, err)
 		expect.Equal(t, who, m.Name, want)
 	}
+}
+
+func TestARepeatedRemovalSparesTheSuccessorOnTheSameHost(t *testing.T) {
+	o := observe(t, membershiptest.New(t, "m1 leader\nm2\nnode3-new peer=https://node3:2380"))
+
+	_, err := membership.Remove("node3").Steps(o)
+
+	expect.Contains(t, err, `no member "node3"`)
 }
 
 // A replacement must not take an ambiguous address for a member that is already gone.

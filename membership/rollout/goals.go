@@ -194,13 +194,22 @@ func (r *Rollout) nameLikeMembers(ctx context.Context, h *machine, typed string)
 // NAME can also be a member id or the host of a peer URL. isRemoved means that an interrupted change has removed the
 // member but has not cleaned up its host.
 func (r *Rollout) resolveMember(argument string) (name string, isRemoved bool) {
-	if m := r.seen.MemberAt([]string{argument}); m != nil { // a peer URL, which is not a destination for ssh
-		return m.ID.String(), false
+	if strings.Contains(argument, "://") { // a URL of the member, and not a destination for ssh
+		return argument, false
 	}
 
 	d := r.Session.Parse(argument)
 	name = d.Host
-	m, _ := r.seen.Named(name) // the goal reports an unknown or ambiguous member
+	m, err := r.seen.Named(name)
+
+	// Here the argument is a destination for ssh, so the DNS name of a member's host counts too.
+	for _, other := range r.seen.Listed() {
+		isOnHost := net.ParseIP(d.Host) == nil && slices.Contains(etcdclient.Hosts(other.PeerURLs...), d.Host)
+		if err != nil && isOnHost {
+			m = other
+			name = other.Label()
+		}
+	}
 
 	for _, a := range r.journal.Arrivals { // a member has no name until its etcd has started
 		if m == nil && a.isCalled(d.Host) {
