@@ -41,9 +41,26 @@ func IsLocal(endpoint string) bool {
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), IsOwnAddress)
 }
 
-// LeadsHere is like [IsLocal], but also resolves a name. The name of a clone's original, or of a load balancer, leads elsewhere.
+// LeadsHere is like [IsLocal], but also resolves a name, and knows the address of this host's member behind NAT. The name of a clone's
+// original, or of a load balancer, leads elsewhere.
 func LeadsHere(ctx context.Context, endpoint string) bool {
+	return leadsToInterface(ctx, endpoint) || isNATAddress(etcdflags.OfHost("/").Flags, endpoint)
+}
+
+func leadsToInterface(ctx context.Context, endpoint string) bool {
 	return IsLocal(endpoint) || slices.ContainsFunc(resolve(ctx, endpoint), IsOwnAddress)
+}
+
+// isNATAddress reports whether an endpoint has the IP address that an etcd advertises to its peers, while that etcd listens for them
+// at an address of this host. An etcd that listens at all addresses does not count, because a clone has the same flags.
+func isNATAddress(flags []string, endpoint string) bool {
+	advertised := etcdclient.Hosts(etcdflags.Values(flags, "initial-advertise-peer-urls")...)
+	isAdvertised := func(address string) bool { return net.ParseIP(address) != nil && slices.Contains(advertised, address) }
+
+	listening := etcdclient.Hosts(etcdflags.Values(flags, "listen-peer-urls")...)
+	isOwn := func(address string) bool { return net.ParseIP(address).IsGlobalUnicast() && IsOwnAddress(address) }
+
+	return slices.ContainsFunc(etcdclient.Hosts(endpoint), isAdvertised) && slices.ContainsFunc(listening, isOwn)
 }
 
 // IsLoopbackName reports whether an endpoint has a name other than localhost that resolves only to loopback addresses. Debian's
@@ -103,7 +120,7 @@ func IsOfAnotherHost(flags []string) bool {
 // IsNamed reports whether a host name or an IP address belongs to this host.
 func IsNamed(ctx context.Context, name string) bool {
 	hostname, _ := os.Hostname()
-	return name == hostname || LeadsHere(ctx, "ssh://"+net.JoinHostPort(name, "22"))
+	return name == hostname || leadsToInterface(ctx, "ssh://"+net.JoinHostPort(name, "22"))
 }
 
 // IsAt reports whether the host in a URL is, or resolves to, one of the given IP addresses.

@@ -31,6 +31,19 @@ func TestIsAt(t *testing.T) {
 	}
 }
 
+func TestTheAddressOfNATIsOnlyThatOfAMemberThatListensHere(t *testing.T) {
+	original := IsOwnAddress
+	t.Cleanup(func() { IsOwnAddress = original })
+	IsOwnAddress = func(address string) bool { return address == "192.0.2.1" }
+
+	for listening, want := range map[string]bool{"192.0.2.1": true, "192.0.2.2": false, "0.0.0.0": false, "127.0.0.1": false} {
+		flags := []string{"--initial-advertise-peer-urls=https://198.51.100.1:2380", "--listen-peer-urls=https://" + listening + ":2380"}
+
+		expect.Equal(t, listening, isNATAddress(flags, "https://198.51.100.1:2379"), want)
+		expect.Equal(t, listening+", another member", isNATAddress(flags, "https://198.51.100.2:2379"), false)
+	}
+}
+
 func TestOwnAddressInAnotherForm(t *testing.T) {
 	own, err := Addresses()
 	expect.NoError(t, err)

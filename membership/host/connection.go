@@ -163,7 +163,7 @@ func clientURL(setup *etcdflags.Setup) string {
 	}
 
 	for _, url := range etcdflags.Values(setup.Flags, "advertise-client-urls") {
-		if isCovered(url) && LeadsHere(context.Background(), url) {
+		if isCovered(url) && (isNATAddress(setup.Flags, url) || leadsToInterface(context.Background(), url)) {
 			return url
 		}
 	}
