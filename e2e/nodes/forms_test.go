@@ -220,7 +220,8 @@ func (f *form) listMembers(n *node) string {
 	f.t.Helper()
 	list := f.etcdctl(n, "member list | cut -d , -f 2- | sort")
 	for _, host := range f.nodes {
-		for _, name := range []string{host.name, host.name + "." + domain, "[" + ipv6Prefix + lastNumber(host) + "]"} {
+		number := lastNumber(host)
+		for _, name := range []string{host.name, host.name + "." + domain, "[" + ipv6Prefix + number + "]", natPrefix + number} {
 			list = strings.ReplaceAll(list, "//"+name+":", "//"+host.address+":")
 		}
 	}
