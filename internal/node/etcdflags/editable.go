@@ -30,7 +30,7 @@ func (s *Setup) CheckEditable() error {
 	if s.Unit == nil || s.pid == 0 && !s.hidesSettings() {
 		return nil
 	}
-	return fmt.Errorf("%s.service starts etcd through %s, and does not show etcd's settings", s.Name, s.command[0])
+	return fmt.Errorf("%s.service starts etcd through %s, which hides etcd's data directory or other settings", s.Name, s.command[0])
 }
 
 // EditedFiles returns the files that [Setup.Set] may change. Settings in the files of an OS package are overridden in a drop-in.

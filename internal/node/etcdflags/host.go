@@ -53,6 +53,7 @@ type Setup struct {
 	servers     func() []server // returns the host's running etcds; nil if they cannot be seen
 	pid         int             // the process from which Flags were read, or 0 if they come from files
 	isWitnessed bool            // etcd runs in this unit, or [UnitRecord] names it
+	hidesData   bool            // the unit's script chooses the data directory, whatever the unit says
 }
 
 // mainName is the usual name of etcd's unit or manifest.
@@ -100,6 +101,10 @@ func mainOf(host fs.FS, servers func() []server) *Setup {
 	}
 
 	others := usual.otherUnits()
+	if len(others) == 1 && others[0].isSecondEtcd() {
+		return usual
+	}
+
 	switch hasOwnData := usual.DataDir() != "" && exists(host, usual.DataDir()); {
 	case len(others) == 1 && (usual.Path == "" || others[0].revealed().hasReplaced(usual)):
 		return others[0]
@@ -123,13 +128,18 @@ func (s *Setup) IsUnused() bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && !hasData
 }
 
-// All returns the setup of each etcd that has a manifest or a unit on the host.
+// All returns the setup of each etcd that has a manifest or a unit on the host. As in [OfHost], the running process supplies
+// the settings that a script hides.
 func All(root string) []*Setup {
 	host := os.DirFS(root)
 	usual := setupOf(host, mainName, nil)
 	usual.servers = serversOf(root)
 
 	all := append([]*Setup{usual, setupOf(host, Events, nil)}, usual.otherUnits()...)
+	for i, s := range all {
+		s.servers = usual.servers
+		all[i] = s.revealed()
+	}
 	return slices.DeleteFunc(all, func(s *Setup) bool { return s.Path == "" })
 }
 

@@ -65,6 +65,19 @@ func (s *Setup) Record() string {
 	return s.Name + ".service\n"
 }
 
+// isSecondEtcd reports whether a unit that is known only through a script, a process or [UnitRecord] stands beside another etcd
+// that runs at the usual port. That etcd is the main one, although it may have no unit.
+func (s *Setup) isSecondEtcd() bool {
+	if s.startsServer() {
+		return false
+	}
+
+	return slices.ContainsFunc(s.trustedServers(), func(p server) bool {
+		isOwn := p.unit == s.Name || s.DataDir() != "" && s.hasDirectoriesOf(p)
+		return !isOwn && hasUsualPort(p.flags)
+	})
+}
+
 // hasReplaced reports whether this unit is the successor of a disabled etcd.service, and not a second etcd. A successor uses the
 // data directory of that unit, or the port of a package's unit that nobody has configured.
 func (s *Setup) hasReplaced(usual *Setup) bool {

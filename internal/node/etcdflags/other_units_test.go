@@ -59,7 +59,7 @@ func TestAUnitIsReadAndEditedAlikeUnderAnyName(t *testing.T) {
 
 		files := unitFile("etcd3", lines)
 		expect.Equal(t, lines+": found without a witness", setupWith(files).Path != "", isInFiles)
-		expect.Equal(t, lines+": while etcd runs", describe(setupWith(files, serverIn("etcd3", "0"))), want)
+		expect.Equal(t, lines+": while etcd runs", describe(setupWith(files, serverIn("etcd3", "0", "--data-dir=/d"))), want)
 		expect.Equal(t, lines+": with a record", describe(setupWith(files+recordOf("etcd3"))), want)
 	}
 }
@@ -87,6 +87,7 @@ func TestWhichUnitIsTheMainEtcd(t *testing.T) {
 	stopped := unitFile("etcd", "ExecStart=/bin/etcd --data-dir=/d") + "-- d/member/wal --\n"
 	other := func(flags string) string { return unitFile("kv", opaque+" "+flags) }
 	const secondPort = "--data-dir=/e --listen-client-urls=http://10.0.0.1:6666"
+	second := serverIn("kv", "0", strings.Fields(secondPort)...)
 
 	for name, c := range map[string]struct {
 		files  string
@@ -103,9 +104,12 @@ func TestWhichUnitIsTheMainEtcd(t *testing.T) {
 		"beside an enabled unit":        {packaged + enabled + other("--data-dir=/e"), serverIn("kv", "0"), "etcd"},
 		"in place of a package's unit":  {packaged + other("--data-dir=/e"), serverIn("kv", "0"), "kv"},
 		"the same, from the record":     {packaged + other("--data-dir=/e") + recordOf("kv"), server{}, "kv"},
-		"on the data of an old unit":    {stopped + other("--data-dir=/d"), serverIn("kv", "0"), "kv"},
-		"a second etcd":                 {stopped + other(secondPort), serverIn("kv", "0"), "etcd"},
-		"a second etcd, with a package": {packaged + other(secondPort), serverIn("kv", "0"), "etcd"},
+		"on the data of an old unit":    {stopped + other("--data-dir=/d"), serverIn("kv", "0", "--data-dir=/d"), "kv"},
+		"beside a unitless etcd":        {other(secondPort) + recordOf("kv"), serverIn("", "0"), ""},
+		"beside a stranger's etcd":      {other(secondPort) + recordOf("kv"), serverIn("", strangerID), "kv"},
+		"its own etcd, started by hand": {other("--data-dir=/e") + recordOf("kv"), serverIn("", "0", "--data-dir=/e"), "kv"},
+		"a second etcd":                 {stopped + other(secondPort), second, "etcd"},
+		"a second etcd, with a package": {packaged + other(secondPort), second, "etcd"},
 	} {
 		got := ""
 		if s := setupWith(c.files, c.server); s.Path != "" {
@@ -147,4 +151,37 @@ func TestAnEtcdWithoutAUnitIsReachedAtItsAddress(t *testing.T) {
 	} {
 		expect.Equal(t, name, setupWith("", c.servers...).AsRunning().Value("listen-client-urls"), c.want)
 	}
+}
+
+func TestAnEtcdWithoutAUnitPrecedesASecondEtcdInAScript(t *testing.T) {
+	const usual = "http://10.0.0.1:2379"
+	second := serverIn("dev", "0", "--listen-client-urls=http://127.0.0.1:12379")
+	s := setupWith(unitFile("dev", "ExecStart=/opt/start"), second, serverIn("", "0", "--listen-client-urls="+usual))
+	expect.Equal(t, "address", s.AsRunning().Value("listen-client-urls"), usual)
+}
+
+func TestAScriptThatChoosesTheDataDirectoryHidesIt(t *testing.T) {
+	unit := unitFile("etcd", "Environment=ETCD_NAME=m1 ETCD_DATA_DIR=/d\nExecStart=/opt/start") + "-- opt/start --\n#!/bin/bash\n"
+	for script, hides := range map[string]bool{
+		"export A=b ETCD_DATA_DIR=/srv; exec etcd":         true,
+		"exec env ETCD_WAL_DIR=/srv etcd":                  true,
+		`exec etcd "$@" --data-dir /srv`:                   true,
+		`FLAGS="--config-file=/etc/kv"; exec etcd $FLAGS`:  true,
+		"# ETCD_DATA_DIR=/srv\nexec etcd --log-level=warn": false,
+		`etcdutl defrag --data-dir "$ETCD_DATA_DIR"; etcd`: false,
+		"export ETCD_UNSUPPORTED_ARCH=arm; exec etcd":      false,
+	} {
+		s := setupWith(unit + script)
+		expect.Equal(t, script+": refused", s.CheckEditable() != nil, hides)
+		expect.Equal(t, script+": directory unknown", s.DataDir() == "", hides)
+	}
+
+	// Only the process shows what another file sets.
+	s := setupWith(unit+". /etc/kv.env; exec etcd", serverIn("etcd", "0", "--data-dir=/srv"))
+	expect.Contains(t, fmt.Sprint(s.CheckEditable()), "hides etcd's data directory")
+	expect.Equal(t, "data directory", s.Value("data-dir"), "/srv")
+
+	// A unit that starts etcd itself describes the next start.
+	s = setupWith(unitFile("etcd", "ExecStart=/bin/etcd --data-dir=/d"), serverIn("etcd", "0", "--data-dir=/srv"))
+	expect.NoError(t, s.CheckEditable())
 }

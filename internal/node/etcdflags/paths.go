@@ -58,7 +58,7 @@ func hasPlaceholder(name string) bool { return strings.ContainsAny(name, "$%") }
 
 // DataDir returns the data directory on the host, or "" if it is not known.
 func (s *Setup) DataDir() string {
-	if s.Unknown != nil {
+	if s.Unknown != nil || s.hidesData {
 		return ""
 	}
 

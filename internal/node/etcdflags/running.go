@@ -148,13 +148,36 @@ func (s *Setup) AsRunning() *Setup {
 
 // revealed returns the setup with the settings of its unit's process if a script hides them, and otherwise s.
 func (s *Setup) revealed() *Setup {
-	if !s.hidesSettings() {
+	if !s.hasLauncher() {
 		return s
 	}
-	if p, ok := s.ownServer(s.trustedServers()); ok {
+
+	p, isRunning := s.ownServer(s.trustedServers())
+	hasOtherData := s.DataDir() != "" && !s.hasDirectoriesOf(p)
+	if isRunning && (s.hidesSettings() || hasOtherData) {
 		return s.withServer(p)
 	}
 	return s
+}
+
+// hasDirectoriesOf reports whether a process has the data directory and the WAL directory that the setup names.
+func (s *Setup) hasDirectoriesOf(p server) bool {
+	isSame := func(setting string) bool {
+		dir, _ := Value(p.flags, setting)
+		return path.Clean(dir) == path.Clean(s.Value(setting))
+	}
+	return isSame("data-dir") && isSame("wal-dir")
+}
+
+// ListenURLs returns the value of --listen-client-urls, or etcd's default. If a script may set them, they are those of the unit's
+// process. Without such a process, isKnown is false.
+func (s *Setup) ListenURLs() (urls string, isKnown bool) {
+	if s.Value("listen-client-urls") != "" || !s.hasLauncher() {
+		return listenURLs(s.Flags), true
+	}
+
+	p, isRunning := s.ownServer(s.trustedServers())
+	return listenURLs(p.flags), isRunning
 }
 
 func (s *Setup) ownServer(servers []server) (_ server, ok bool) {
@@ -170,6 +193,7 @@ func (s *Setup) withServer(p server) *Setup {
 	running.pid = p.pid
 	running.workDir = p.workDir
 	running.Unknown = nil
+	running.hidesData = false
 
 	name, _ := Value(p.flags, "name")
 	running.Flags = append([]string{"--data-dir=" + name + ".etcd"}, p.flags...) // etcd's default

@@ -2,6 +2,7 @@ package etcdflags
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -85,12 +86,57 @@ func isServer(command []string) bool {
 	return len(command) > 0 && path.Base(command[0]) == "etcd" && !slices.ContainsFunc(command, servesNothing)
 }
 
-// hidesSettings reports whether a unit starts a script, and gives it none of the settings that describe a member.
+// The variables and the flags that decide where etcd has its data.
+var (
+	dataVariable = regexp.MustCompile(`^ETCD_(DATA_DIR|WAL_DIR|CONFIG_FILE)=`)
+	dataFlag     = regexp.MustCompile(`(^|[\s"'=(])--?(data-dir|wal-dir|config-file)\b`)
+)
+
+// scriptSetsData reports whether the unit's script tells etcd where its data is, in a way that the unit's settings do not show.
+func (s *Setup) scriptSetsData() (sets bool) {
+	script := s.script()
+	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
+	if err != nil {
+		return false
+	}
+
+	isInline := strings.HasSuffix(strings.Join(s.command, " "), script) // the flags after sh -c are among the unit's settings
+	for node := range syntax.Preorder(file) {
+		switch node := node.(type) {
+		case *syntax.Assign:
+			text := script[node.Pos().Offset():node.End().Offset()]
+			addsFlag := !isInline && dataFlag.MatchString(text)
+			sets = sets || addsFlag || dataVariable.MatchString(text)
+		case *syntax.CallExpr:
+			words := wordsOf(script, node)
+			addsFlag := !isInline && slices.ContainsFunc(words, dataFlag.MatchString) && !isTool(words[0])
+			sets = sets || addsFlag || slices.ContainsFunc(words, dataVariable.MatchString)
+		}
+	}
+	return sets
+}
+
+// isTool reports whether a program takes --data-dir without being the server.
+func isTool(program string) bool {
+	return slices.Contains([]string{"etcdctl", "etcdutl", "etcdha"}, path.Base(program))
+}
+
+// hasLauncher reports whether a unit starts etcd on the host through a script or a program that could add settings.
+func (s *Setup) hasLauncher() bool {
+	if s.Unit == nil || s.InContainer() {
+		return false
+	}
+	return !s.showsCommandLine() || textfile.IsScript(s.host, s.Binary())
+}
+
+// hidesSettings reports whether a unit starts a script that chooses the data directory, or that gets none of the settings that
+// describe a member.
 func (s *Setup) hidesSettings() bool {
 	if s.Unit == nil || s.Unknown != nil || s.InContainer() {
 		return false
 	}
 
 	isSet := func(name string) bool { return s.Value(name) != "" }
-	return !s.showsCommandLine() && !slices.ContainsFunc([]string{"name", "data-dir", "config-file", initialCluster}, isSet)
+	describesMember := slices.ContainsFunc([]string{"name", "data-dir", "config-file", initialCluster}, isSet)
+	return s.hidesData || !s.showsCommandLine() && !describesMember
 }

@@ -113,6 +113,7 @@ func (s *Setup) readUnit() {
 	s.command = u.command
 	s.workDir = u.workDir
 	s.Unknown = onHost.unknown
+	s.hidesData = s.scriptSetsData()
 
 	for _, name := range slices.Sorted(maps.Keys(u.environment)) {
 		s.Flags = append(s.Flags, fromEnvironment([]string{name + "=" + u.environment[name]})...)
