@@ -120,13 +120,15 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 	}
 
 	for _, h := range r.hosts {
-		isConcerned := h.Etcd.Owner.Cluster == r.seen.ClusterID || r.arrivalAt(h) != nil || slices.Contains(r.staying, h)
+		d := r.departureFrom(h)
+		hasMember := h.Etcd.Owner.Cluster == r.seen.ClusterID || d != nil && r.ownsHostEtcd(d) // a leaving member may have lost its data
+		isConcerned := hasMember || r.arrivalAt(h) != nil || slices.Contains(r.staying, h)
 		if !isConcerned {
 			continue
 		}
 
 		refusal := h.Etcd.Refusal
-		if r.arrivalAt(h) != nil || r.departureFrom(h) != nil { // etcd is started or stopped only on these hosts
+		if r.arrivalAt(h) != nil || d != nil { // etcd is started or stopped only on these hosts
 			refusal = h.Etcd.Unmanageable
 		}
 		if err := refusal.Err(); err != nil {

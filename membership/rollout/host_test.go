@@ -40,6 +40,7 @@ type fakeHost struct {
 	failsToStart, hasFirewall  bool
 	hasService, hasSecrets     bool
 	refusesService             bool
+	isUnmanageable             bool
 	hasPostponedAudit          bool
 	keptCAKey                  string
 	needsGuard                 bool
@@ -227,6 +228,9 @@ func (h *fakeHost) look() provision.Report {
 		}}
 	}
 
+	if h.isUnmanageable {
+		r.Etcd.Unmanageable = remote.NewFailure(errors.New("its unit is read-only"))
+	}
 	r.Etcd.NeedsGuard = h.needsGuard
 	r.Etcd.IsRunning = h.owner.Member != 0 && !h.isClone
 	if r.Etcd.Owner = h.owner; h.flags != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // A host that was given up, and is switched on again, ends as if it had been there for its removal.
@@ -45,5 +46,20 @@ func TestCleaningUpAHostKeepsItsSuccessor(t *testing.T) {
 	returned.flags = lost.flags
 	returned.owner = lost.owner
 	s.must("remove " + returned.address)
+	s.isAt(before)
+}
+
+// A member without data still has a unit, which its removal has to disable.
+func TestARemovalThatCannotStopEtcdIsRefusedBeforeItBegins(t *testing.T) {
+	s := newSite(t, oneDead)
+	h := s.host("m3")
+	h.isDown = false
+	h.owner = datadir.Owner{}
+	h.isUnmanageable = true
+	before := s.state()
+
+	if _, err := s.do("remove m3"); !errors.Is(err, fail.ErrUnsafe) {
+		t.Errorf("got %v, want a refusal", err)
+	}
 	s.isAt(before)
 }
