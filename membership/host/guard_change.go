@@ -95,6 +95,11 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 // planChanges computes the changes, and shows them in the order in which [Guard.Apply] makes them.
 func (g *Guard) planChanges(ctx context.Context, report Stages) error {
 	path, guarded, err := Guarded(g.Setup, g.member)
+	isDone := path == "" && err == nil
+	if refusal := CheckManageable(g.Setup); refusal != nil && !isDone {
+		return fail.ReplaceHint(refusal, "set --initial-cluster-state=existing, and list only this member in --initial-cluster\n%s",
+			fail.Hint(refusal))
+	}
 	if err != nil {
 		return err
 	}

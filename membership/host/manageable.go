@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/text"
@@ -72,16 +73,28 @@ func errReadOnly(name string) error { return fmt.Errorf("%s is on a read-only fi
 
 func unmanageable(setup *etcdflags.Setup, reason error) error {
 	err := fail.Unsafef("etcdha cannot manage etcd on this host: %v", reason)
-	const page = "see docs/hosts.md#where-etcdha-cannot-manage-etcd"
 	if setup.Unit == nil {
-		return fail.WithHint(err, "set up, stop and start etcd with the tool that configures this host; %s", page)
+		return fail.WithHint(err, "set up, stop and start etcd with the tool that configures this host; %s", byHandPage)
 	}
 
-	return fail.WithHint(err, "to change a setting, edit it where it is defined, and run on one host at a time: systemctl restart %s\n"+
-		"to add, replace or remove a member, omit --ssh, and start or stop etcd yourself\n"+
-		"to restore, stop etcd on every host, move its data away, and list the members in cluster.yaml, as in docs/restore.md\n"+
-		"  etcdha restore now --target cluster.yaml --data-dir %s\n%s",
-		setup.Name, text.Quote(cmp.Or(setup.DataDir(), "DIR")), page)
+	hint := "to change a setting, edit it where it is defined, and run on one host at a time: systemctl restart " + setup.Name +
+		"\nto add, replace or remove a member, omit --ssh, and start or stop etcd yourself"
+	if !datadir.InUse(datadir.In(setup.DataDir()).DB) { // a restore would lose the newest writes of a member that is only stopped
+		hint = startHint(setup.Name) + "\n" + hint
+	}
+	return fail.WithHint(err, "%s\n%s", hint, restoreHint(setup.DataDir()))
+}
+
+const byHandPage = "see docs/hosts.md#where-etcdha-cannot-manage-etcd"
+
+func startHint(unit string) string {
+	return "if etcd is stopped and still has its data, start it on each host: systemctl start " + unit
+}
+
+// restoreHint shows the restore by hand. dir is "" if the data directory is not known.
+func restoreHint(dir string) string {
+	return "to restore, stop etcd on every host, move its data away, and list the members in cluster.yaml, as in docs/restore.md\n" +
+		"  etcdha restore now --target cluster.yaml --data-dir " + text.Quote(cmp.Or(dir, "DIR")) + "\n" + byHandPage
 }
 
 // RecordUnit writes the name of the main etcd's unit to [etcdflags.UnitRecord], so that the unit is still found when etcd does not

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
@@ -40,4 +41,10 @@ func TestAReadOnlyPathMattersOnlyIfEtcdhaWritesThere(t *testing.T) {
 		got := whyUnmanageable(etcdflags.OfHost(root), func(name string) bool { return strings.HasPrefix(name, c.readOnly) })
 		expect.Equal(t, fmt.Sprintf("%s with %q, if %s is read-only", c.unit, c.rest, c.readOnly), fmt.Sprint(got), fmt.Sprint(want))
 	}
+}
+
+func TestTheFirstAdviceForAStoppedEtcdIsToStartIt(t *testing.T) {
+	setup, _ := hostWithUnits(t, map[string]string{"etcd3": "SCRIPT"})
+	first, _, _ := strings.Cut(fail.Hint(CheckManageable(setup)), "\n")
+	expect.Contains(t, first, "systemctl start etcd3")
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -116,13 +117,18 @@ func CheckDisk(dir string) error {
 // commands that modify that etcd. If the host runs several etcd instances, SetupFor picks the one that listens on a port of
 // the endpoints. If endpoints is empty, it returns the host's main etcd, as defined by [etcdflags.OfHost].
 func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
-	main := etcdflags.OfHost("/")
-	all := etcdflags.All("/")
+	return selectSetup(etcdflags.OfHost("/"), etcdflags.All("/"), endpoints)
+}
+
+func selectSetup(main *etcdflags.Setup, all []*etcdflags.Setup, endpoints []string) (*etcdflags.Setup, error) {
 	if len(all) < 2 || len(endpoints) == 0 || main.IsManaged() {
 		return main, main.Err
 	}
 
-	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool { return !listensLike(s, endpoints) })
+	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool {
+		_, isKnown := s.ListenURLs() // only the main etcd may be assumed to have the usual port
+		return !listensLike(s, endpoints) || !isKnown && s.Name != main.Name
+	})
 	if len(all) != 1 {
 		return nil, fail.WithHint(fail.Unsafef("this host has several etcd instances, and the endpoint ports do not show which one to use"),
 			"pass the client URLs of only one cluster")
@@ -130,10 +136,44 @@ func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
 	return all[0], nil
 }
 
+// CheckIsMain returns a [fail.ErrUnsafe] if a cluster has endpoints on this host, but they belong to another etcd than the main one.
+// A command that changes only the main etcd would apply that cluster's backups to the wrong member.
+func CheckIsMain(ctx context.Context, endpoints []string) error {
+	local := slices.DeleteFunc(slices.Clone(endpoints), func(url string) bool { return !LeadsHere(ctx, url) })
+	if len(local) == 0 {
+		return nil
+	}
+	return checkIsMain(etcdflags.OfHost("/"), etcdflags.All("/"), local)
+}
+
+func checkIsMain(main *etcdflags.Setup, all []*etcdflags.Setup, local []string) error {
+	isOfMain := listensLike(main, local) || sharesPort(main.Value("advertise-client-urls"), local) // a container may map its port
+	if main.Path == "" || main.IsManaged() || isOfMain {
+		return nil
+	}
+
+	// A stopped second etcd may not be found at all, so a different port is reason enough.
+	unit, dir := "UNIT", ""
+	_, showsPort := main.ListenURLs()
+	if own, err := selectSetup(main, all, local); err == nil && own.Name != main.Name {
+		unit, dir = own.Name, own.DataDir()
+	} else if err == nil && !showsPort {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("this host's main etcd, which is defined in %s, does not listen at %s", main.Path, local[0]),
+		"%s\n%s", startHint(unit), restoreHint(dir))
+}
+
 // listensLike reports whether an etcd listens at the port of any endpoint.
 func listensLike(s *etcdflags.Setup, endpoints []string) bool {
+	urls, _ := s.ListenURLs()
+	return sharesPort(urls, endpoints)
+}
+
+// sharesPort reports whether one of the comma-separated URLs has the port of any endpoint.
+func sharesPort(urls string, endpoints []string) bool {
 	port := func(url string) string { return strings.TrimSuffix(url[strings.LastIndexByte(url, ':')+1:], "/") }
-	for own := range strings.SplitSeq(cmp.Or(s.Value("listen-client-urls"), DefaultEndpoint), ",") {
+	for own := range strings.SplitSeq(urls, ",") {
 		if slices.ContainsFunc(endpoints, func(url string) bool { return port(url) == port(own) }) {
 			return true
 		}

@@ -59,9 +59,6 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 		return fail.WithHint(errors.New("this host has no static pod manifest or systemd unit for etcd"),
 			"run this command on an etcd host; if another tool starts etcd, set --initial-cluster-state=existing in that tool")
 	}
-	if err := host.CheckManageable(setup); err != nil {
-		return fail.ReplaceHint(err, "set --initial-cluster-state=existing, and list only this member in --initial-cluster\n%s", fail.Hint(err))
-	}
 
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {

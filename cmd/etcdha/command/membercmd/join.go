@@ -86,6 +86,9 @@ type joiner struct {
 	removed    bool            // the old member was removed because it lost its data
 	deadline   time.Time
 
+	// unmanageable is the result of [host.CheckManageable]. It ends the command only if the host has to change.
+	unmanageable error
+
 	// timesRunning and timesStopped count how often the db was found open or closed after etcd was started.
 	timesRunning, timesStopped int
 }
@@ -153,6 +156,9 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 	}
 
 	d := host.Decide(seen)
+	if j.unmanageable != nil && j.changesHost(ctx, d) {
+		return false, j.unmanageable
+	}
 	if !seen.Data && d.Action != host.Mistaken && !j.stopped && !j.step.dryRun {
 		// Stop an etcd that has no data. It would bootstrap a new cluster, or vote under its old ID as if it still had its data.
 		j.stopped = true
@@ -217,6 +223,20 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 			hint = "pass the other members' client URLs with --endpoints"
 		}
 		return true, retryableError{fail.WithHint(err, "%s", hint)}
+	}
+}
+
+// changesHost reports whether a decision leads to stopping, starting or configuring etcd.
+func (j *joiner) changesHost(ctx context.Context, d host.Decision) bool {
+	switch d.Action {
+	case host.Mistaken:
+		return false
+	case host.Nothing:
+		return j.service.IsAside()
+	case host.Start: // in the unit's ExecStartPre=, systemd starts etcd
+		return !j.service.IsUnit || !host.IsBeforeStart(ctx, j.service.Setup.Name)
+	default:
+		return true
 	}
 }
 

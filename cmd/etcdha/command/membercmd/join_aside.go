@@ -50,6 +50,9 @@ func (j *joiner) handleUnusableData(ctx context.Context, seen host.Seen, why str
 // putAside stops etcd and renames its unusable data. Without --set-aside, it returns an error that suggests the flag.
 func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) error {
 	dir := j.service.DataDir
+	if j.unmanageable != nil {
+		return fmt.Errorf("the data in %s %s, and %w", dir, why, j.unmanageable)
+	}
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
 			"to move the data aside and fetch a new copy from the cluster: %s", j.withSetAside())

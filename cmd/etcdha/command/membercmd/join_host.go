@@ -27,7 +27,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 
 	setup, err := host.SetupFor(o.step.cluster.Etcd.Endpoints())
 	if err == nil && o.start.render == "" {
-		err = host.CheckManageable(setup)
+		j.unmanageable = host.CheckManageable(setup)
 	}
 	switch {
 	case err != nil && (o.start.render == "" || o.dataDir == ""):
@@ -81,6 +81,8 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	own := setup.DataDir()
 	wal, walKnown := setup.WALDir()
 	switch db := datadir.In(own).DB; {
+	case j.unmanageable != nil && j.dataDir == "" && own == "":
+		return j.unmanageable
 	case setup.Path != "" && j.dataDir == "" && own == "":
 		return fail.WithHint(host.UnknownData(setup), "give --data-dir")
 	case j.walDir == "" && !walKnown:

@@ -147,6 +147,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	if err := o.check(c); err != nil {
 		return err
 	}
+	if err := checkConfiguredEtcd(ctx, o.store.Settings); err != nil {
+		return err
+	}
 
 	hosts, err := o.newFleet(ctx, c)
 	if err != nil {

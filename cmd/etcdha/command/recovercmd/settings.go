@@ -21,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
@@ -41,6 +42,29 @@ func configuredCluster(ctx context.Context, s option.Settings) *recovery.Configu
 	return &recovery.Configured{
 		File: s.File, IsHere: !s.HostIsOther, Endpoints: option.Addresses(ctx, cluster), EtcdCAs: observe.Fingerprints(cluster.CACert),
 	}
+}
+
+// checkConfiguredEtcd refuses a configured cluster whose member on this host is a second etcd. A recovery sees only the main etcd.
+func checkConfiguredEtcd(ctx context.Context, s option.Settings) error {
+	cluster := cmp.Or(s.Cluster, s.Live)
+	if cluster == nil {
+		return nil
+	}
+	if s.IsDefault {
+		if isOwn, _ := option.HasOwnConfig(s.File); !isOwn { // the package's example says nothing about this host
+			return nil
+		}
+	}
+
+	endpoints := cluster.Endpoints
+	if cluster.Local != "" {
+		endpoints = append(slices.Clone(endpoints), cluster.Local)
+	}
+	if err := host.CheckIsMain(ctx, endpoints); err != nil {
+		return fail.ReplaceHint(fmt.Errorf("cannot recover cluster %s of %s: %w", cluster.Name, s.File, err),
+			"%s\nto recover the main etcd instead, pass its store and keys, and --config %s", fail.Hint(err), os.DevNull)
+	}
+	return nil
 }
 
 // addBackups gives the fleet the stores and keys that the commands on the hosts need. On error, the fleet gets no stores or keys.
