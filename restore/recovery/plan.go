@@ -174,7 +174,7 @@ func (v *View) checkRestore(s *source) error {
 	if err == nil {
 		err = v.checkLogins(s)
 	}
-	for _, h := range v.where(func(h *Host) bool { return h.prepareErr() != nil }) {
+	for _, h := range v.where(func(h *Host) bool { return h.prepareErr() != nil && h.observeErr() == nil }) { // checkAllSeen has the others
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
 	if err != nil || s.mode != modeRestore {
