@@ -36,6 +36,9 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 		}
 	}
 
+	// The checks of ports are about access from the network.
+	o.etcdPorts = slices.DeleteFunc(o.etcdPorts, func(p port) bool { return etcdclient.IsSocket(p.url) })
+
 	if client, ok := options.Etcd.(observed.Connector); ok {
 		o.daemons, _ = observed.Daemons(ctx, client, o.etcd, "")
 		o.lacksKubeSystem = observed.LacksKubeSystem(ctx, client, o.etcd)

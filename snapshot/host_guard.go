@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -55,11 +56,11 @@ func dialGuarded(ctx context.Context, guard []string) func(context.Context, stri
 			return nil, errors.New("the connection to the member was lost")
 		}
 
-		conn, err := new(net.Dialer).DialContext(dialCtx, "tcp", address)
+		conn, err := etcdclient.DialAddress(dialCtx, address)
 		if err != nil {
 			return nil, err
 		}
-		if err := startGuard(ctx, guard, conn.(*net.TCPConn)); err != nil {
+		if err := startGuard(ctx, guard, conn.(syscall.Conn)); err != nil {
 			_ = conn.Close()
 			return nil, fmt.Errorf("start guard: %w", err)
 		}
@@ -69,7 +70,7 @@ func dialGuarded(ctx context.Context, guard []string) func(context.Context, stri
 	}
 }
 
-func startGuard(ctx context.Context, guard []string, conn *net.TCPConn) error {
+func startGuard(ctx context.Context, guard []string, conn syscall.Conn) error {
 	if len(guard) == 0 {
 		return fail.Usagef("no command is set")
 	}
@@ -102,7 +103,7 @@ func startGuard(ctx context.Context, guard []string, conn *net.TCPConn) error {
 
 // duplicate returns a second file descriptor for the connection. It avoids conn.File, which would put the connection into
 // blocking mode. Each read would then block a thread, and Close would wait for the read.
-func duplicate(conn *net.TCPConn) (*os.File, error) {
+func duplicate(conn syscall.Conn) (*os.File, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return nil, err

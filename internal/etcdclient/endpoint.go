@@ -2,6 +2,7 @@ package etcdclient
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net"
 	"net/url"
@@ -106,6 +107,11 @@ func (c Config) URL(endpoint string) string {
 func IsSocket(endpoint string) bool {
 	e, _ := ParseEndpoint(endpoint)
 	return e.IsSocket()
+}
+
+// DialAddress connects to the port or the Unix socket of an endpoint, without TLS.
+func DialAddress(ctx context.Context, endpoint string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, networkOf(endpoint), hostOf(endpoint))
 }
 
 // hostOf returns the host and port of an endpoint, or the path of its socket.

@@ -17,6 +17,17 @@ const maxBodySize = 16 << 20
 // Get requests an HTTP path, such as /metrics, from the member at an endpoint. The size of the response body is limited.
 // The caller must close the body.
 func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response, error) {
+	// The TLS handshake needs its own timeout, because it continues after the request's context has ended.
+	return c.get(ctx, endpoint, path, new(net.Dialer), &http.Transport{TLSHandshakeTimeout: time.Second})
+}
+
+// GetInPhases is like [Config.Get], but limits each phase: connecting, the TLS handshake, and the wait for the response. The error
+// then shows which phase has timed out.
+func (c Config) GetInPhases(ctx context.Context, endpoint, path string, limit time.Duration) (*http.Response, error) {
+	return c.get(ctx, endpoint, path, &net.Dialer{Timeout: limit}, &http.Transport{TLSHandshakeTimeout: limit, ResponseHeaderTimeout: limit})
+}
+
+func (c Config) get(ctx context.Context, endpoint, path string, dialer *net.Dialer, transport *http.Transport) (*http.Response, error) {
 	tlsConfig, err := c.TLS()
 	if err != nil {
 		return nil, err
@@ -27,17 +38,17 @@ func (c Config) Get(ctx context.Context, endpoint, path string) (*http.Response,
 		return nil, err
 	}
 
-	// The TLS handshake needs its own timeout, because it continues after the request's context has ended.
-	transport := &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true, TLSHandshakeTimeout: time.Second}
-	if e.IsSocket() {
-		socket := e.Address
+	transport.TLSClientConfig = tlsConfig
+	transport.DisableKeepAlives = true
+	transport.DialContext = dialer.DialContext
+	if socket := e; socket.IsSocket() {
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", socket)
+			return dialer.DialContext(ctx, "unix", socket.Address)
 		}
 
 		// As for etcd's client, the name of the socket stands for the host.
-		e = Endpoint{Scheme: "http", Address: filepath.Base(socket)}
-		if tlsConfig != nil {
+		e = Endpoint{Scheme: "http", Address: filepath.Base(socket.Address)}
+		if tlsConfig != nil || socket.RequiresTLS() {
 			e.Scheme = "https"
 		}
 	}

@@ -132,6 +132,7 @@ func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bo
 func clientOf(setup *etcdflags.Setup, apiServer *etcdservers.File) etcdclient.Config {
 	pki := host.CertificatesDir()
 	config, source := host.FindEtcd(nil, setup, pki)
+	config.InsecureTransport = true // without certificates, a Unix socket has no TLS
 	if source == "" {
 		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
 	}

@@ -9,10 +9,8 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,25 +45,14 @@ const (
 
 // get sends an HTTP GET request, and returns the state of the link and the response body.
 func get(ctx context.Context, config etcdclient.Config, base, path string) (link recovery.Link, body []byte) {
-	tlsConfig, err := config.TLS()
-	if err != nil {
+	if _, err := config.TLS(); err != nil {
 		return recovery.Link{State: recovery.Rejected, Err: err.Error()}, nil
-	}
-
-	dialer := &net.Dialer{Timeout: connectTimeout}
-	transport := &http.Transport{
-		DialContext: dialer.DialContext, TLSClientConfig: tlsConfig, DisableKeepAlives: true,
-		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: connectTimeout,
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 
-	var answer *http.Response
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(base, "/")+path, nil)
-	if err == nil {
-		answer, err = transport.RoundTrip(request)
-	}
+	answer, err := config.GetInPhases(ctx, base, path, connectTimeout)
 	if err != nil {
 		return recovery.Link{State: linkStateOf(err), Err: err.Error()}, nil
 	}
@@ -83,7 +70,7 @@ func linkStateOf(err error) recovery.LinkState {
 	isAlert := op.Op == "remote error" // this is how crypto/tls reports an alert from the server
 
 	switch {
-	case errors.Is(err, unix.ECONNREFUSED):
+	case errors.Is(err, unix.ECONNREFUSED), op.Net == "unix" && errors.Is(err, unix.ENOENT): // etcd removes its socket when it stops
 		return recovery.Closed
 	case op.Op == "dial":
 		return recovery.Blocked
