@@ -40,8 +40,8 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 			}
 		}
 		address := addressOf(append(known, "http://ADDRESS:2380"))
-		peer := provision.URLAt(m.PeerURLs[0], address)
-		client := provision.URLAt(m.ClientURLs[0], address)
+		peer := networkURL(m.PeerURLs[0], address, "2380")
+		client := networkURL(m.ClientURLs[0], address, "2379")
 
 		var lines, settings []string
 		if !hasPeers {
@@ -49,7 +49,8 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 			settings = append(settings, "listen-peer-urls="+peer, "initial-advertise-peer-urls="+peer, "initial-cluster="+m.Name+"="+peer)
 		}
 		if !hasClients {
-			settings = append(settings, "listen-client-urls="+client+","+provision.URLAt(client, "127.0.0.1"), "advertise-client-urls="+client)
+			listening := append(socketsOf(m.ClientURLs, m.Status.Flags), client, provision.URLAt(client, "127.0.0.1"))
+			settings = append(settings, "listen-client-urls="+strings.Join(listening, ","), "advertise-client-urls="+client)
 		}
 
 		risk := "without TLS, every host of that network can then read and write etcd"
@@ -60,6 +61,29 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 			"give it a real address, and repeat the command; %s:\n%s", risk, strings.Join(append(lines, installer.Set(m.Name, settings...)), "\n"))
 	}
 	return nil
+}
+
+// networkURL returns a member's URL at another address. In place of a Unix socket, it returns an HTTP URL with the given port.
+func networkURL(url, address, port string) string {
+	socket, _ := etcdclient.ParseEndpoint(url) // an invalid URL is not a socket
+	if !socket.IsSocket() {
+		return provision.URLAt(url, address)
+	}
+
+	e := etcdclient.Endpoint{Scheme: "http", Address: net.JoinHostPort(address, port)}
+	if socket.RequiresTLS() {
+		e.Scheme = "https"
+	}
+	return e.String()
+}
+
+// socketsOf returns the Unix sockets at which a member serves clients. They must stay, because the clients on its host use them.
+func socketsOf(advertised, flags []string) []string {
+	urls := etcdflags.Values(flags, "listen-client-urls")
+	if len(urls) == 0 {
+		urls = slices.Clone(advertised)
+	}
+	return slices.DeleteFunc(urls, func(url string) bool { return !etcdclient.IsSocket(url) })
 }
 
 // checkPorts has each host connect to the ports that it will need. This detects a blocking firewall before a learner is added.
