@@ -85,21 +85,28 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 }
 
 func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
-	trimVariables()
-
-	err := textfile.CheckSize(os.Getenv("AWS_CA_BUNDLE"), os.Getenv("AWS_CONFIG_FILE"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"))
-	if err != nil {
+	if err := checkFileSizes(); err != nil {
 		return aws.Config{}, err
 	}
 
-	cfg, err := config.LoadDefaultConfig(ctx, append(options,
-		config.WithDefaultsMode(aws.DefaultsModeLegacy), // other modes replace our dialer, which detects stalls
-		config.WithLogger(logging.Nop{}),                // errors are returned; see also renewExpired
-	)...)
+	cfg, err := readConfig(ctx, options...)
 	if err != nil {
 		return cfg, fail.As(fail.ErrPermanent, storageError(ctx, fmt.Errorf("read the AWS configuration: %w", err)))
 	}
 	return cfg, nil
+}
+
+// checkFileSizes must be called before [readConfig], which reads files of any size.
+func checkFileSizes() error {
+	trimVariables()
+	return textfile.CheckSize(os.Getenv("AWS_CA_BUNDLE"), os.Getenv("AWS_CONFIG_FILE"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"))
+}
+
+func readConfig(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
+	return config.LoadDefaultConfig(ctx, append(options,
+		config.WithDefaultsMode(aws.DefaultsModeLegacy), // other modes replace our dialer, which detects stalls
+		config.WithLogger(logging.Nop{}),                // errors are returned; see also renewExpired
+	)...)
 }
 
 // newHTTPClient returns a client of the SDK's own type: no other type supports

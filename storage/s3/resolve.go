@@ -9,6 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // locate implements [storage.Credentials.Locate]. An invalid URL is returned unchanged, and fails when it is opened.
@@ -18,10 +20,20 @@ func locate(u *url.URL) (string, error) {
 		return u.String(), nil //nolint:nilerr // see above
 	}
 
-	// Loading the configuration only reads files. Credentials are retrieved on first use.
-	cfg, err := loadConfig(context.Background(), config.WithRegion(s.Region), config.WithSharedConfigProfile(s.Profile))
-	if err != nil {
+	if s.Endpoint != "" && s.Region != "" {
+		trimVariables()
+		return s.completedBy(aws.Config{Region: s.Region}).String(), nil
+	}
+	if err := checkFileSizes(); err != nil {
 		return u.String(), err
+	}
+
+	// Loading the configuration only reads files. Credentials are retrieved on first use.
+	cfg, err := readConfig(context.Background(), config.WithRegion(s.Region), config.WithSharedConfigProfile(s.Profile))
+	if err != nil {
+		profile := cmp.Or(s.Profile, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), config.DefaultSharedConfigProfile)
+		return u.String(), fail.WithHint(fail.Usagef("cannot load the AWS profile %q: %w", profile, err),
+			"fix the AWS configuration, or select another profile")
 	}
 	return s.completedBy(cfg).String(), nil
 }

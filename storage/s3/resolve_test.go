@@ -51,6 +51,15 @@ func TestALocatedURLNamesTheServerThatAClientUses(t *testing.T) {
 	}
 }
 
+func TestACompleteURLIsLocatedWithoutAProfile(t *testing.T) {
+	useConfig(t, "")
+	t.Setenv("AWS_PROFILE", "gone")
+
+	located, err := locate(&url.URL{Scheme: "s3", Host: "backups", RawQuery: "endpoint=http://127.0.0.1:3&region=x"})
+	expect.NoError(t, err)
+	expect.Contains(t, located, "region=x", "endpoint=http://127.0.0.1:3")
+}
+
 func TestAProfileIsResolvedForOtherHosts(t *testing.T) {
 	useConfig(t, "[profile ops]\r\nregion = eu-west-3\r\nendpoint_url = http://127.0.0.1:1\r\n"+
 		"aws_access_key_id = name\r\naws_secret_access_key = word\r\n")

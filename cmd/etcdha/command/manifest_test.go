@@ -100,6 +100,47 @@ func TestManifestMountsTheCAFileOfAStore(t *testing.T) {
 	}
 }
 
+func TestManifestTakesTheServerFromAnAWSProfile(t *testing.T) {
+	const note = "http://127.0.0.1:1, the endpoint in your AWS profile"
+	file := filepath.Join(t.TempDir(), "config")
+	expect.NoError(t, os.WriteFile(file, []byte("[default]\nregion = auto\nendpoint_url = http://127.0.0.1:1\n"), 0o600))
+
+	for _, c := range []struct {
+		name, profile, variable, query string
+		want                           string // the end of the store's URL; "" if the command is refused
+		hasNote                        bool
+	}{
+		{name: "the default profile", want: "%3A1&region=auto", hasNote: true},
+		{name: "a typed region", query: "?region=x", want: "%3A1&region=x", hasNote: true},
+		{name: "a typed endpoint", query: "?endpoint=http://127.0.0.1:2", want: "%3A2"},
+		{name: "an exported endpoint", variable: "http://127.0.0.1:3", want: "%3A3&region=auto"},
+		{name: "a missing profile", profile: "gone"},
+		{name: "a missing profile and a typed endpoint", profile: "gone", query: "?endpoint=http://127.0.0.1:2", want: "%3A2"},
+		{name: "a missing profile and an exported endpoint", profile: "gone", variable: "http://127.0.0.1:3", want: "%3A3"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for name, value := range map[string]string{
+				"AWS_CONFIG_FILE": file, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_EC2_METADATA_DISABLED": "true", "AWS_PROFILE": c.profile,
+				"AWS_ENDPOINT_URL": c.variable, "AWS_ENDPOINT_URL_S3": "", "AWS_REGION": "", "AWS_DEFAULT_REGION": "",
+			} {
+				t.Setenv(name, value)
+			}
+
+			stdout, stderr, err := printedManifest(t, "cronjob", "manifest", "--schedule", "@daily", "--image", "x", "--encrypt-to", "none",
+				"--store", "s3://backups/etcd"+c.query)
+			if c.want == "" {
+				expect.Contains(t, err, `AWS profile "gone"`)
+				expect.Equal(t, "is a usage error", errors.Is(err, fail.ErrUsage), true)
+				return
+			}
+
+			expect.NoError(t, err)
+			expect.Contains(t, stdout, c.want+`"}`)
+			expect.Equal(t, "has the note", strings.Contains(stderr, note), c.hasNote)
+		})
+	}
+}
+
 // The image is required.
 func TestManifestImage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "etcdha.yaml")

@@ -207,6 +207,12 @@ func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
 
 // warnings returns shell comments about what the user still has to set up, such as encryption or retention.
 func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
+	for _, url := range o.store.URLs.Value() {
+		if endpoint := o.store.EndpointOfProfile(url); endpoint != "" {
+			lines = append(lines, "# The pods send the backups to "+endpoint+", the endpoint in your AWS profile.",
+				"# For another server, pass --s3-endpoint, or select another profile.")
+		}
+	}
 	for _, store := range f.Stores {
 		if filepath.IsAbs(store.CAFile()) {
 			lines = append(lines, "# Each control-plane node needs the CA file "+store.CAFile()+".")

@@ -128,11 +128,11 @@ func (o *Store) URLElsewhere(rawURL string) string {
 	return o.urlIf(rawURL, func(p *StoreParam) bool { return p.value() != "" || o.completed[rawURL] != "" })
 }
 
-// URLForPods returns the URL of a store as [Locate] completes it. It omits the profile, because a pod lacks this user's files. It
-// also omits the CA file in the variables of other tools, such as AWS_CA_BUNDLE: a pod does not start on a node that lacks the file.
+// URLForPods returns the URL of a store as [locateForPods] completes it. It omits the profile, because a pod lacks this user's files.
+// It also omits the CA file in the variables of other tools, such as AWS_CA_BUNDLE: a pod does not start on a node that lacks the file.
 func (o *Store) URLForPods(rawURL string) (string, error) {
 	given := o.WithParams(rawURL)
-	located, err := Locate(given)
+	located, err := locateForPods(given)
 	if err != nil {
 		return "", err
 	}
@@ -147,16 +147,46 @@ func (o *Store) URLForPods(rawURL string) (string, error) {
 	}
 
 	query.Del("profile")
-	if !hasCAFile(given) {
+	if paramOf(given, "ca-file") == "" {
 		query.Del("ca-file")
 	}
 	u.RawQuery = query.Encode()
 	return u.String(), nil
 }
 
-func hasCAFile(rawURL string) bool {
+// locateForPods is like [Locate], but needs no profile if the endpoint is known. A typed endpoint does not even get the profile's
+// region, because that would override the region in the pods' Secret.
+func locateForPods(given string) (string, error) {
+	withoutProfile := withVariables(given)
+	if paramOf(given, "endpoint") != "" {
+		return withoutProfile, nil
+	}
+
+	located, err := Locate(given)
+	if err != nil && paramOf(withoutProfile, "endpoint") != "" {
+		return withoutProfile, nil
+	}
+	return located, err
+}
+
+// EndpointOfProfile returns the endpoint that [Store.URLForPods] takes from an AWS profile, or "".
+func (o *Store) EndpointOfProfile(rawURL string) string {
+	given := o.WithParams(rawURL)
+	if paramOf(withVariables(given), "endpoint") != "" {
+		return ""
+	}
+
+	located, _ := Locate(given) // URLForPods reports the error
+	return paramOf(located, "endpoint")
+}
+
+// paramOf returns a parameter of a store's URL, or "".
+func paramOf(rawURL, name string) string {
 	_, u, ok := kinds.Find(rawURL)
-	return ok && u.Query().Has("ca-file")
+	if !ok {
+		return ""
+	}
+	return u.Query().Get(name)
 }
 
 // CAIgnoredByPods returns the name of an environment variable that sets a CA file but is ignored by [Store.URLForPods]. It also
@@ -165,7 +195,7 @@ func (o *Store) CAIgnoredByPods() (variable, flag string) {
 	for _, rawURL := range o.URLs.Value() {
 		kind, _, _ := kinds.Find(rawURL)
 		for _, name := range kind.Credentials.From["ca-file"] {
-			if os.Getenv(name) != "" && !hasCAFile(o.WithParams(rawURL)) {
+			if os.Getenv(name) != "" && paramOf(o.WithParams(rawURL), "ca-file") == "" {
 				return name, kind.Scheme + "-ca-file"
 			}
 		}
