@@ -33,11 +33,11 @@ type nodeEtcd struct {
 // findNodeEtcd returns the settings that "snapshot save" uses on this host, in a form that also works on the other control-plane
 // nodes. On any other host, it returns kubeadm's defaults.
 func findNodeEtcd(ctx context.Context, c *cmdline.Call) (nodeEtcd, error) {
-	if err := host.CheckHasEtcd(); err != nil {
-		return nodeEtcd{}, fail.ReplaceHint(err, "for another cluster, run the command on one of its control-plane nodes")
+	defaults := etcdclient.KubeadmDefaults(host.KubeadmPKI)
+	if host.CheckHasEtcd() != nil { // a workstation may run k3s for development
+		return nodeEtcd{Config: defaults, notes: []string{"# Kubernetes on this host has no etcd, so the pods use kubeadm's defaults."}}, nil
 	}
 
-	defaults := etcdclient.KubeadmDefaults(host.KubeadmPKI)
 	apiServer, setup := host.FindAPIServer(), etcdflags.OfHost("/")
 	found, source := host.OwnConnection()
 
