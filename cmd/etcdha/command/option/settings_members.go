@@ -178,14 +178,11 @@ func (o *Connection) noteOtherCluster(c *cmdline.Call, r *request, s Settings) {
 
 	o.notApplied = sync.OnceFunc(func() {
 		line := "not using the connection in " + s.File + ", because its cluster does not seem to include "
-		switch {
-		case c.IsTyped("endpoints", "discovery-srv"):
+		if r.givesMembers {
 			c.Log.Info(line + "the given endpoints")
-		case r.givesMembers:
-			c.Log.Warn(line+"the endpoints in the environment", "hint", "to use it, unset the variable with the endpoints")
-		default:
-			c.Log.Warn(line+"this host's etcd", "hint", "to use it, pass --config "+s.File)
+			return
 		}
+		c.Log.Warn(line+"this host's etcd", "hint", "to use it, pass --config "+s.File)
 	})
 }
 
