@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -45,12 +46,20 @@ func (s *setup) logIn(ctx context.Context) error {
 		}
 		stop()
 
+		if h.loginErr != nil && s.DryRun { // a real run reports it when it sets up the host
+			s.warnOfLogin(h)
+		}
 		if err := s.checkHostName(ctx, h); err != nil {
 			return err
 		}
 		s.others = append(s.others, h)
 	}
 	return ctx.Err()
+}
+
+func (s *setup) warnOfLogin(h otherHost) {
+	console.PrintWarning(s.out, "hosts", h.name+" would not be set up: "+h.loginErr.Error())
+	console.PrintIndented(s.out, "        ", fail.Hint(h.loginErr))
 }
 
 // checkHostName refuses a host that has the host name of this host, or of an earlier one in --hosts. If the host already has the

@@ -73,3 +73,19 @@ func TestHostsWithOneNameAreRefusedBeforeAnyChange(t *testing.T) {
 		equal(t, named+": warns", strings.Contains(out.String(), "would count as one"), want.warns)
 	}
 }
+
+func TestADryRunNamesAFailedLogin(t *testing.T) {
+	var out strings.Builder
+	s := &setup{initOptions: new(initOptions), Call: &cmdline.Call{Stderr: &out}, out: &out}
+	s.DryRun = true
+	s.session = &remote.Session{
+		IsHere: func(context.Context, string) bool { return false },
+		Dial: func(context.Context, remote.Destination) (remote.Host, error) {
+			return nil, fail.WithHint(errors.New("no route to host"), "start the host")
+		},
+	}
+	expect.NoError(t, s.hosts.Set("dead"))
+
+	expect.NoError(t, s.logIn(t.Context()))
+	expect.Contains(t, out.String(), "dead would not be set up", "no route to host", "start the host")
+}
