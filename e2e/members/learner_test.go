@@ -52,6 +52,10 @@ func TestCommandsUseTheVotersOfALearner(t *testing.T) {
 				}
 			}
 
+			// The default endpoint, which --user selects, has no scheme either.
+			_, address, _ := strings.Cut(learner.ClientURL, "://")
+			e2etest.MustEtcdha(t, e2etest.With(c.Flags()[1:], "--endpoints="+address, "--user=root:unused", "member", "list")...)
+
 			_, stderr, _ := e2etest.Etcdha(t, e2etest.With(flags, "endpoint", "hashkv")...)
 			expect.Contains(t, stderr, "the member is a learner")
 

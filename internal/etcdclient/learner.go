@@ -45,16 +45,23 @@ func (c Config) IsLearner(ctx context.Context, endpoint string) bool {
 
 // VotersOf returns the client URLs of the voters in the cluster of the learner at an endpoint. It reads the member list at the
 // learner's peer URL, and returns nil if that URL is unknown or rejects the client certificate.
+//
+// If c has a login, VotersOf does not guess the peer URL. Any local user can listen at a guessed URL, and would get the password.
 func (c Config) VotersOf(ctx context.Context, learner string) (urls []string) {
 	tlsConfig, err := c.TLS()
 	if err != nil {
 		return nil
 	}
 
+	peerURLs := c.advertisedPeerURLs(ctx, learner)
+	if c.User == "" && c.Token == "" {
+		peerURLs = append(peerURLs, peerURL(learner, tlsConfig != nil))
+	}
+
 	// A peer URL may be a guess, and lead to another etcd.
 	isLearner := func(m peer) bool { return m.IsLearner && HasPortOf(m.ClientURLs, learner) }
 
-	for _, url := range append(c.advertisedPeerURLs(ctx, learner), peerURL(learner, tlsConfig != nil)) {
+	for _, url := range peerURLs {
 		members, _ := fetchPeerMembers(ctx, url, tlsConfig) // after an error, the next URL is tried
 		if !slices.ContainsFunc(members, isLearner) {
 			continue

@@ -18,7 +18,7 @@ func VotersOfLearner(ctx context.Context, log *slog.Logger, config etcdclient.Co
 	if len(config.Endpoints) != 1 {
 		return nil
 	}
-	learner := config.Endpoints[0]
+	learner := config.URL(config.Endpoints[0])
 	if !LeadsHere(ctx, learner) || !config.IsLearner(ctx, learner) {
 		return nil
 	}
