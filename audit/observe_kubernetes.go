@@ -62,7 +62,7 @@ func openKube(file string) (*kube, error) {
 		}
 	}
 
-	if err := textfile.CheckYAMLFiles(rules.GetLoadingPrecedence()...); err != nil {
+	if err := textfile.CheckKubeconfigs(rules.GetLoadingPrecedence()...); err != nil {
 		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
 

@@ -27,16 +27,19 @@ const (
 	yamlIndicators = ",[{:?-"
 )
 
-var (
-	errYAMLBytes  = fmt.Errorf("the file is larger than %d MiB, the limit for YAML", maxYAMLBytes>>20)
-	errYAMLValues = fmt.Errorf("the file has more than %d values, the limit for YAML", maxYAMLValues)
-)
+var errYAMLValues = fmt.Errorf("the file has more than %d values, the limit for YAML", maxYAMLValues)
+
+func errYAMLBytes(limit int) error {
+	return fmt.Errorf("the file is larger than %d MiB, the limit for YAML", limit>>20)
+}
 
 // CheckYAML returns an error if a YAML text is too large to read. Call it before parsing a user's file. It ignores syntax errors,
 // which the caller's parser will report.
-func CheckYAML(data []byte) error {
-	if len(data) > maxYAMLBytes {
-		return errYAMLBytes
+func CheckYAML(data []byte) error { return checkYAML(data, maxYAMLBytes) }
+
+func checkYAML(data []byte, maxBytes int) error {
+	if len(data) > maxBytes {
+		return errYAMLBytes(maxBytes)
 	}
 
 	indicators := 0
@@ -53,12 +56,12 @@ func CheckYAML(data []byte) error {
 			documents, _ = parseYAML(valid)
 		}
 	}
-	return CheckYAMLNodes(documents...)
+	return (&yamlSize{maxBytes: maxBytes}).add(documents)
 }
 
-// CheckYAMLFiles calls [CheckYAML] for files that a library will read. It ignores other problems, which the library will report.
-// It skips pipes, because they can be read only once.
-func CheckYAMLFiles(names ...string) error {
+// CheckKubeconfigs is like [CheckYAML] for kubeconfig files that a library will read. They can have [MaxSize], because their bulk is
+// certificates. It ignores other problems, which the library will report. It skips pipes, because they can be read only once.
+func CheckKubeconfigs(names ...string) error {
 	if err := CheckSize(names...); err != nil {
 		return err
 	}
@@ -69,7 +72,7 @@ func CheckYAMLFiles(names ...string) error {
 		}
 
 		data, _ := Read(name)
-		if err := CheckYAML(data); err != nil {
+		if err := checkYAML(data, MaxSize); err != nil {
 			return &fs.PathError{Op: "read", Path: name, Err: err}
 		}
 	}
@@ -89,11 +92,12 @@ func parseYAML(data []byte) (documents []*yaml.Node, isValid bool) {
 }
 
 // CheckYAMLNodes returns an error if the nodes together exceed the limits of [CheckYAML]. An alias counts as what it refers to.
-func CheckYAMLNodes(nodes ...*yaml.Node) error { return new(yamlSize).add(nodes) }
+func CheckYAMLNodes(nodes ...*yaml.Node) error { return (&yamlSize{maxBytes: maxYAMLBytes}).add(nodes) }
 
 // yamlSize is the size of the nodes that have been counted so far.
 type yamlSize struct {
 	values, bytes int
+	maxBytes      int
 	hasAlias      bool
 }
 
@@ -122,8 +126,8 @@ func (s *yamlSize) check() error {
 	switch {
 	case s.values > maxYAMLValues:
 		err = errYAMLValues
-	case s.bytes > maxYAMLBytes:
-		err = errYAMLBytes
+	case s.bytes > s.maxBytes:
+		err = errYAMLBytes(s.maxBytes)
 	}
 
 	if err != nil && s.hasAlias {

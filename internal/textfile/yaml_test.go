@@ -2,6 +2,8 @@ package textfile_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -46,4 +48,18 @@ func TestOrdinaryYAMLPassesTheLimits(t *testing.T) {
 	} {
 		expect.NoError(t, textfile.CheckYAML([]byte(text)))
 	}
+}
+
+func TestAKubeconfigCanBeAsLargeAsATextFile(t *testing.T) {
+	check := func(text string) error {
+		name := filepath.Join(t.TempDir(), "config")
+		expect.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+		return textfile.CheckKubeconfigs(name)
+	}
+	user := "- user: {client-key-data: " + strings.Repeat("A", 6000) + "}\n"
+
+	expect.NoError(t, check(strings.Repeat(user, 600)))
+	expect.Contains(t, check(strings.Repeat(user, 3000)), "larger than 16 MiB")
+	expect.Contains(t, check("- &a\n  "+user+strings.Repeat("- *a\n", 3000)), "aliases expanded", "larger than 16 MiB")
+	expect.Contains(t, check(strings.Repeat("- a\n", 100_001)), "more than 100000 values")
 }

@@ -46,7 +46,7 @@ func OpenKube(kubeconfig string) (*KubeClient, error) {
 }
 
 func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeClient, error) {
-	if err := textfile.CheckYAMLFiles(kubeconfig); err != nil {
+	if err := textfile.CheckKubeconfigs(kubeconfig); err != nil {
 		return nil, err
 	}
 
