@@ -46,7 +46,8 @@ func (c Config) IsLearner(ctx context.Context, endpoint string) bool {
 // VotersOf returns the client URLs of the voters in the cluster of the learner at an endpoint. It reads the member list at the
 // learner's peer URL, and returns nil if that URL is unknown or rejects the client certificate.
 //
-// If c has a login, VotersOf does not guess the peer URL. Any local user can listen at a guessed URL, and would get the password.
+// Any local user can listen at a guessed peer URL, and name an address that would get the password. If c has a login, VotersOf
+// therefore guesses only if servers must show a certificate from the CA of c. The caller must then ignore voters without TLS.
 func (c Config) VotersOf(ctx context.Context, learner string) (urls []string) {
 	tlsConfig, err := c.TLS()
 	if err != nil {
@@ -54,7 +55,9 @@ func (c Config) VotersOf(ctx context.Context, learner string) (urls []string) {
 	}
 
 	peerURLs := c.advertisedPeerURLs(ctx, learner)
-	if c.User == "" && c.Token == "" {
+	hasLogin := c.User != "" || c.Token != ""
+	isVerified := c.CACert != "" && !c.InsecureSkipVerify && strings.HasPrefix(c.URL(learner), "https://")
+	if !hasLogin || isVerified {
 		peerURLs = append(peerURLs, peerURL(learner, tlsConfig != nil))
 	}
 
