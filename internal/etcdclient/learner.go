@@ -47,7 +47,7 @@ func (c Config) IsLearner(ctx context.Context, endpoint string) bool {
 // learner's peer URL, and returns nil if that URL is unknown or rejects the client certificate.
 //
 // Any local user can listen at a guessed peer URL, and name an address that would get the password. If c has a login, VotersOf
-// therefore guesses only if servers must show a certificate from the CA of c. The caller must then ignore voters without TLS.
+// therefore guesses only if servers must show a certificate from the CA of c. It then omits voters without TLS.
 func (c Config) VotersOf(ctx context.Context, learner string) (urls []string) {
 	tlsConfig, err := c.TLS()
 	if err != nil {
@@ -74,6 +74,9 @@ func (c Config) VotersOf(ctx context.Context, learner string) (urls []string) {
 			if !m.IsLearner {
 				urls = append(urls, m.ClientURLs...)
 			}
+		}
+		if hasLogin && isVerified {
+			return slices.DeleteFunc(urls, func(url string) bool { return !strings.HasPrefix(url, "https://") })
 		}
 		return urls
 	}
