@@ -41,7 +41,7 @@ func TestTerminalWrapsOnlyProse(t *testing.T) {
 		expect.Contains(t, onTerminal(t, status...), e2etest.MustEtcdha(t, status...))
 	}
 	members := onTerminal(t, e2etest.With([]string{"member", "status"}, cluster.Flags()...)...)
-	expect.Contains(t, members, "  NAME  ROLE  ", "  LAG\n", " HOST --ssh\n")
+	expect.Contains(t, members, "  NAME  ROLE  ", "  LAG\n", " m1 --peer-urls=URL\n")
 	add := e2etest.With([]string{"member", "add", "m2", "--peer-urls=https://127.0.0.1:1", "--dry-run"}, cluster.Flags()...)
 	expect.Contains(t, onTerminal(t, add...), "\n     healthy before  1 of 1, can lose 0\n")
 }

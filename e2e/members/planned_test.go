@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/must"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
@@ -206,6 +207,12 @@ func TestAdviceForStackedNodes(t *testing.T) {
 		_, err := e2etest.Connect(t, endpoints[0]).Put(t.Context(), "/registry/pods/kube-system/"+pod, "")
 		expect.NoError(t, err)
 	}
+
+	// No host could join a member at 127.0.0.1. This address also leads to loopback.
+	client := e2etest.Connect(t, endpoints[0])
+	m1 := must.Get(client.MemberList(t.Context())).Members[0]
+	must.Get(client.MemberUpdate(t.Context(), m1.ID, []string{strings.Replace(m1.PeerURLs[0], "127.0.0.1", "0.0.0.0", 1)}))
+
 	put("etcd-backup-1")
 	expect.Contains(t, advice(), "etcdha member add --endpoints "+endpoints[0]+" HOST --ssh\n")
 	put("etcd-m1")
