@@ -10,13 +10,14 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The only endpoint is a learner on this host. The versions of etcd refuse a request with different codes.
 func TestCommandsUseTheVotersOfALearner(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"35", "36", "37"} {
+	for _, version := range rounds.Of([]string{"35", "36", "37"}, []string{"37"}) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c, dir := e2etest.StartCluster(t, version, 1), t.TempDir()

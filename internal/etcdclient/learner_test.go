@@ -14,7 +14,7 @@ func TestAPasswordDoesNotFollowAGuessedPeerURL(t *testing.T) {
 	const voter = "http://192.0.2.1:2379"
 	var learner string
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `[{"clientURLs": [%q], "isLearner": true}, {"clientURLs": [%q]}]`, learner, voter)
+		_, _ = fmt.Fprintf(w, `[{"clientURLs": [%q], "isLearner": true}, {"clientURLs": [%q]}]`, learner, voter)
 	}))
 
 	// The guess is the port after the client port.

@@ -53,7 +53,12 @@ func whyUnmanageable(setup *etcdflags.Setup, isReadOnly func(name string) bool) 
 // CheckCanDisable returns an error if an etcd runs in a unit that etcdha cannot disable and enable. It is the part of
 // [CheckManageable] that a [Control] needs.
 func CheckCanDisable(setup *etcdflags.Setup) error {
-	if reason := cmp.Or(setup.CheckInstalled(), CheckUnitDir()); reason != nil && setup.Unit != nil {
+	reason := setup.CheckInstalled()
+	if reason == nil {
+		reason = CheckUnitDir()
+	}
+
+	if reason != nil && setup.Unit != nil {
 		return unmanageable(setup, reason)
 	}
 	return nil
