@@ -14,7 +14,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
-	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -61,47 +60,52 @@ func describeState(voters []string, learner string) string {
 	return state
 }
 
-func forEveryState(t *testing.T, test func(t *testing.T, state string)) {
+func TestAdvisedLinesAreAcceptedAndLeadToHealth(t *testing.T) { followAdvice(t, 47) }
+
+func TestAdviceInEveryState_long(t *testing.T) { followAdvice(t, 1) }
+
+// followAdvice tests one of every stride states.
+func followAdvice(t *testing.T, stride int) {
 	t.Parallel()
-	stride := rounds.Of(1, 47)
 	for i, state := range everyState() {
-		if i%stride == 0 {
-			t.Run(strings.ReplaceAll(state, "\n", ","), func(t *testing.T) { test(t, state) })
+		if i%stride != 0 {
+			continue
+		}
+
+		t.Run(strings.ReplaceAll(state, "\n", ","), func(t *testing.T) {
+			followFindings(t, state)
+			followRefusals(t, state)
+		})
+	}
+}
+
+func followFindings(t *testing.T, state string) {
+	newReader(t, state).followStatusToHealth()
+
+	for _, f := range membership.Findings(newReader(t, state).observe()) {
+		for choice := range strings.SplitSeq(f.Remedy, "\nor ") {
+			r := newReader(t, state)
+			r.typeLines(choice)
+			r.followStatusToHealth()
 		}
 	}
 }
 
-func TestEachLineOfTheStatusIsAcceptedAndLeadsToHealth(t *testing.T) {
-	forEveryState(t, func(t *testing.T, state string) {
-		newReader(t, state).followStatusToHealth()
+func followRefusals(t *testing.T, state string) {
+	goals := everyGoal(newReader(t, state).observe())
 
-		for _, f := range membership.Findings(newReader(t, state).observe()) {
-			for choice := range strings.SplitSeq(f.Remedy, "\nor ") {
-				r := newReader(t, state)
-				r.typeLines(choice)
-				r.followStatusToHealth()
-			}
+	for _, name := range slices.Sorted(maps.Keys(goals)) {
+		refusal := newReader(t, state).plan(goals[name])
+		if refusal == nil {
+			continue
 		}
-	})
-}
 
-func TestEachLineOfARefusalIsAcceptedAndLeadsToHealth(t *testing.T) {
-	forEveryState(t, func(t *testing.T, state string) {
-		goals := everyGoal(newReader(t, state).observe())
-
-		for _, name := range slices.Sorted(maps.Keys(goals)) {
-			refusal := newReader(t, state).plan(goals[name])
-			if refusal == nil {
-				continue
-			}
-
-			for _, hostsAreLost := range []bool{false, true} {
-				r := newReader(t, state)
-				r.story = []string{name, refusal.Error(), fail.Hint(refusal)}
-				r.followHint(fail.Hint(refusal), goals[name], hostsAreLost)
-			}
+		for _, hostsAreLost := range []bool{false, true} {
+			r := newReader(t, state)
+			r.story = []string{name, refusal.Error(), fail.Hint(refusal)}
+			r.followHint(fail.Hint(refusal), goals[name], hostsAreLost)
 		}
-	})
+	}
 }
 
 // everyGoal returns the changes that a user may ask for, by their description.

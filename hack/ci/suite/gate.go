@@ -19,7 +19,6 @@ var shortInGate = map[string][]string{
 	"./e2e/daemon":           {"TestHangupEndsOtherCommands"},
 	"./e2e/members":          {"TestEndpointsAsEtcdctl", "TestDefragAsEtcdctl", "TestThroughProxy"},
 	"./e2e/restore":          {"TestTypedNamesStayOnOneLine"},
-	"./membership":           {"TestEachLineOfARefusalIsAcceptedAndLeadsToHealth"},
 	"./membership/apiserver": {"TestRandomHistories", "TestRandomHistoriesWithFailures", "TestChoiceInvariants"},
 	"./membership/quorum":    {"TestRemediesAreTheShortest", "TestOracleNoticesEachRule"},
 }
