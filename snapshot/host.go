@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -95,7 +96,11 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 		if err != nil || m.onHost != nil {
 			return m, err
 		}
+
 		err = errors.New("the member on this host cannot be the source of a backup")
+		if slices.ContainsFunc(c.Members, func(m *Member) bool { return m.onHost != nil && m.Status.IsLearner }) {
+			err = errors.New("the member on this host is a learner")
+		}
 	}
 	return nil, fail.WithHint(fmt.Errorf("cannot copy the db file from this host: %w", err), "%s", hostHint)
 }
