@@ -103,7 +103,7 @@ func restoreHint(dir string) string {
 }
 
 // RecordUnit writes the name of the main etcd's unit to [etcdflags.UnitRecord], so that the unit is still found when etcd does not
-// run. It removes a record that is no longer needed.
+// run. If the unit needs no record, RecordUnit removes the file.
 func RecordUnit() error {
 	setup := etcdflags.OfHost("/")
 	old, err := textfile.Read(etcdflags.UnitRecord)

@@ -62,7 +62,7 @@ func sharesNetwork(pid int) bool {
 }
 
 // UnitOf returns the name of the service whose main process is the given process, or has started it through shells.
-// The name has no ".service". It is "" if there is no such service.
+// It omits the suffix ".service", and returns "" if no service runs the process.
 //
 // The cgroup alone is not enough. An etcd that was started by hand is in the cgroup of sshd or cron, and etcdha must never stop those.
 func UnitOf(process procfs.Proc) string {
