@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -76,6 +78,27 @@ func followAdvice(t *testing.T, stride int) {
 			followFindings(t, state)
 			followRefusals(t, state)
 		})
+	}
+}
+
+func TestUpdateOfAMovedMemberIsAdvisedFirstOnlyIfAccepted(t *testing.T) {
+	t.Parallel()
+	update := membership.Update("m1", []string{"https://192.0.2.11:2380"})
+	stride := rounds.Of(1, 47)
+
+	for i, state := range everyState() {
+		if i%stride != 0 {
+			continue
+		}
+
+		r := newReader(t, strings.Replace(state, "m1", "m1 moved client=https://192.0.2.11:2379", 1))
+		for _, f := range membership.Findings(r.observe()) {
+			if f.Code != finding.MemberMoved {
+				continue
+			}
+			isFirst := strings.HasPrefix(f.Remedy, "etcdha member update")
+			expect.Equal(t, state+"\nthe line comes first", isFirst, r.plan(update) == nil)
+		}
 	}
 }
 

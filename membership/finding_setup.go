@@ -122,11 +122,11 @@ func findURLs(o *Observation) []Finding {
 }
 
 func movedFinding(o *Observation, m *Member) Finding {
-	what, command := m.describeMove()
+	what, remedy := o.describeMove(m)
 	if !o.HasQuorum {
-		command = "list the members with their new addresses, and run etcdha recover --target FILE: docs/recover.md#new-addresses"
+		remedy = "list the members with their new addresses, and run etcdha recover --target FILE: docs/recover.md#new-addresses"
 	}
-	return Finding{Severity: Warning, Code: finding.MemberMoved, Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
+	return Finding{Severity: Warning, Code: finding.MemberMoved, Member: m.Label(), Text: what, Remedy: remedy + "\n" + outOfReach}
 }
 
 const (

@@ -108,8 +108,8 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 	}
 
 	if m := o.find(func(m *Member) bool { return m.movedTo != "" }); m != nil {
-		what, command := m.describeMove()
-		return fail.WithHint(fail.Usagef("%s", what), "first: %s\n%s", command, outOfReach)
+		what, remedy := o.describeMove(m)
+		return fail.WithHint(fail.Usagef("%s", what), "first: %s\n%s", remedy, outOfReach)
 	}
 
 	local := o.find(func(m *Member) bool { return onlyLoopback(m.PeerURLs) })

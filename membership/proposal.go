@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -55,14 +56,29 @@ func (o *Observation) advise(purpose string, p proposal) string {
 		return p.line
 	}
 
-	hint := fail.Hint(err)
-	if refused, ok := errors.AsType[*refusedError](err); ok {
-		hint = refused.step.Remedy()
-	}
+	hint := hintOf(err)
 	if hint == "" {
 		return ""
 	}
 	return purpose + ", " + hint
+}
+
+// hintOf returns the advice for an error of [Observation.try], or "".
+func hintOf(err error) string {
+	if refused, ok := errors.AsType[*refusedError](err); ok {
+		return refused.step.Remedy()
+	}
+	return fail.Hint(err)
+}
+
+// Obstacle returns "" if the planner accepts a goal. Otherwise, it returns what has to happen first, or else the reason of the refusal.
+// A message that names the line for a goal puts this before that line.
+func (o *Observation) Obstacle(g Goal) string {
+	_, err := o.try(proposal{goal: g})
+	if err == nil {
+		return ""
+	}
+	return cmp.Or(hintOf(err), "this is refused for now: "+err.Error())
 }
 
 // replaceOrRemove returns the advice for a lost member: the replacement if the planner accepts it, or else the removal. A

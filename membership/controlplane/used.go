@@ -167,9 +167,18 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 			Severity: membership.Notice, Code: finding.Withdrawn, Member: m.Label(),
 			Text: fmt.Sprintf("%s was marked for removal by %s at %s. The mark tells kube-apiservers to stop using the member",
 				m.Label(), mark.Who, mark.Since.UTC().Format(time.RFC3339)),
-			Remedy: "if that removal has stopped, resume it: " + advice.ByHand.Remove(m.Label()) + "; to keep the member, " +
-				"clear the mark: run the same command, and interrupt it while it waits for the kube-apiservers",
+			Remedy: withdrawnRemedy(o, m),
 		})
 	}
 	return found
+}
+
+func withdrawnRemedy(o *membership.Observation, m *membership.Member) string {
+	resume := "resume it: " + advice.ByHand.Remove(m.Label())
+	if obstacle := o.Obstacle(membership.Remove(m.ID.String())); obstacle != "" {
+		resume = obstacle + "\nthen " + resume
+	}
+
+	return "if that removal has stopped, " + resume + "; to keep the member, " +
+		"clear the mark: run the same command, and interrupt it while it waits for the kube-apiservers"
 }

@@ -58,6 +58,12 @@ func (o *restoreOptions) printRejoin(w io.Writer, c *cmdline.Call, s servingClus
 		return
 	}
 
+	// The lines below set data aside before they change the members, so a refusal would come too late.
+	rebuild := membership.Replace(s.member.ID.String(), s.member.Label(), s.member.PeerURLs)
+	if obstacle := s.seen.Obstacle(rebuild); obstacle != "" && s.situation == memberDown {
+		console.PrintIndented(w, "  ", option.AddTypedFlags(c, obstacle)+"\nthen:")
+	}
+
 	others := endpointsFlag(s.seen, s.member)
 	if hasCommon(peerURLsOf(o.own), s.member.PeerURLs) {
 		console.PrintIndented(w, "  ", option.AddTypedFlags(c, "etcdha host set-aside && etcdha member join"+others))
