@@ -129,18 +129,24 @@ func (s *Setup) IsUnused() bool {
 }
 
 // All returns the setup of each etcd that has a manifest or a unit on the host. As in [OfHost], the running process supplies
-// the settings that a script hides.
-func All(root string) []*Setup {
-	host := os.DirFS(root)
+// the settings that a script hides. It omits an installer's etcd, even if that runs in the installer's unit.
+func All(root string) []*Setup { return allOf(os.DirFS(root), serversOf(root)) }
+
+func allOf(host fs.FS, servers func() []server) []*Setup {
 	usual := setupOf(host, mainName, nil)
-	usual.servers = serversOf(root)
+	usual.servers = servers
 
 	all := append([]*Setup{usual, setupOf(host, Events, nil)}, usual.otherUnits()...)
 	for i, s := range all {
-		s.servers = usual.servers
+		s.servers = servers
 		all[i] = s.revealed()
 	}
-	return slices.DeleteFunc(all, func(s *Setup) bool { return s.Path == "" })
+
+	found := findInstaller(host, true)
+	return slices.DeleteFunc(all, func(s *Setup) bool {
+		isOfInstaller := found != nil && found.RunsEtcd && slices.Contains(found.Server.UnitFiles, s.Path)
+		return s.Path == "" || isOfInstaller
+	})
 }
 
 // Reread reads the setup from disk again and returns the result.

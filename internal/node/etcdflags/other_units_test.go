@@ -13,11 +13,15 @@ import (
 
 // setupWith returns the main etcd of a host that has the files of a txtar archive, and these processes.
 func setupWith(archive string, servers ...server) *Setup {
+	return ofHost(filesOf(archive), func() []server { return servers })
+}
+
+func filesOf(archive string) fstest.MapFS {
 	host := make(fstest.MapFS)
 	for _, f := range txtar.Parse([]byte(archive)).Files {
 		host[f.Name] = &fstest.MapFile{Data: f.Data}
 	}
-	return ofHost(host, func() []server { return servers })
+	return host
 }
 
 func unitFile(name, lines string) string {
@@ -184,4 +188,23 @@ func TestAScriptThatChoosesTheDataDirectoryHidesIt(t *testing.T) {
 	// A unit that starts etcd itself describes the next start.
 	s = setupWith(unitFile("etcd", "ExecStart=/bin/etcd --data-dir=/d"), serverIn("etcd", "0", "--data-dir=/srv"))
 	expect.NoError(t, s.CheckEditable())
+}
+
+func TestAnInstallersEtcdIsNotListedAsAUnit(t *testing.T) {
+	for unit, dataDir := range map[string]string{
+		"k3s":           "/var/lib/rancher/k3s/server/db/etcd",
+		"rke2-server":   "/var/lib/rancher/rke2/server/db/etcd",
+		"k0scontroller": "/var/lib/k0s/etcd",
+	} {
+		host := filesOf(unitFile(unit, "ExecStart=/opt/start server") + unitFile("k3s-etcd", "ExecStart=/bin/etcd --data-dir=/second") +
+			"-- " + dataDir[1:] + "/member/snap/db --\n")
+		servers := func() []server { return []server{serverIn(unit, "0", "--data-dir="+dataDir)} }
+
+		var names []string
+		for _, s := range allOf(host, servers) {
+			names = append(names, s.Name)
+		}
+
+		expect.Equal(t, "units beside "+unit, names, []string{"k3s-etcd"})
+	}
 }
