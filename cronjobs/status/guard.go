@@ -22,8 +22,13 @@ func (j *judgement) checkGuards() {
 		where = "on each of their hosts in turn"
 	}
 
+	hint := "run " + where + ": etcdha member guard"
+	if j.voterCount() == 2 {
+		hint += "\nif etcd is a static pod, add a third voter first: the guard restarts the pod, and two voters would lose quorum"
+	}
+
 	all := strings.Join(names, ", ")
-	j.add(Warning, "run "+where+": etcdha member guard", "%s would start an empty cluster after the loss of a disk", all)
+	j.add(Warning, hint, "%s would start an empty cluster after the loss of a disk", all)
 	j.setBrief("etcd is not guarded against an empty disk")
 	j.setKind(ReasonUnguarded)
 }

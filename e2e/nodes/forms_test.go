@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
@@ -113,7 +114,7 @@ func (f *form) put(key string) {
 	f.etcdctl(f.members[0], "put /life/"+key+" "+key)
 }
 
-// protect takes the backup of the README, and then starts the service with the same store. It guards etcd if status says so.
+// protect takes the backup of the README, and then starts the service with the same store.
 func (f *form) protect() {
 	var hosts []string
 	for _, n := range f.members {
@@ -123,9 +124,16 @@ func (f *form) protect() {
 	f.put("before-save")
 	f.etcdha("snapshot save --store "+f.parts["store"], 0)
 	f.etcdha("init --store "+f.parts["store"]+" --hosts "+strings.Join(hosts, ","), 0)
+	f.guard()
+}
 
+// guard guards each etcd if status says so. Two static pods have to wait for a third voter.
+func (f *form) guard() {
 	for _, n := range f.members {
-		if strings.Contains(n.run("etcdha status").stdout, "would start an empty cluster") {
+		status := n.run("etcdha status").stdout
+		mustGrow := strings.Contains(status, "add a third voter first") && n.run("test -e "+etcdflags.Manifest).code == 0
+
+		if strings.Contains(status, "would start an empty cluster") && !mustGrow {
 			n.must("etcdha member guard --yes " + f.line(n, "member-flags") + " " + f.line(n, "flags"))
 		}
 	}
@@ -145,6 +153,10 @@ func (f *form) add(n *node) {
 
 	f.members = append(f.members, n)
 	f.isCopy(n, f.members[0])
+
+	if len(f.members) == 3 {
+		f.guard()
+	}
 }
 
 // changeSettings changes two settings. It also renews the certificates, if a host has the key of the CA.
