@@ -14,6 +14,7 @@ import (
 var (
 	ErrEndpointPassword = errors.New("a URL must not contain a password")
 	errEndpointForm     = errors.New("not the client URL of a member")
+	errEndpointBrackets = errors.New("not a valid URL: use brackets only around an IPv6 address")
 )
 
 // EndpointHint shows the forms of an endpoint.
@@ -38,6 +39,9 @@ func ParseEndpoint(endpoint string) (Endpoint, error) {
 	}
 
 	u, err := url.Parse(endpoint)
+	if err != nil && strings.Contains(endpoint, "[") { // old guides have https://[127.0.0.1]:2379
+		return Endpoint{}, errEndpointBrackets
+	}
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return Endpoint{}, errEndpointForm
 	}
