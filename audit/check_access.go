@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/status"
 )
 
 const topicAccess = "API access"

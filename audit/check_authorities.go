@@ -6,8 +6,8 @@ import (
 	"net"
 	"slices"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/status"
 )
 
 // authorityFlags lists the flags that name CA files, such as the CAs for API clients, proxies, kubelets and etcd.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
+	"github.com/etcdha/etcdha/status/observed"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
 )
 
 // decryption records whether somebody can decrypt an encrypted backup.

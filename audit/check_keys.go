@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
 )
 
 // keyFlags lists the flags for the key and CA files that a restored cluster needs.

@@ -3,7 +3,7 @@ package audit
 import (
 	"slices"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // judgeScheduled checks that something takes backups regularly. If it finds no schedule, the verdict is [NotChecked],

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
 )
 
 const topicUpgrades = "upgrades"

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/status"
 )
 
 // failure simulates the loss of some hosts.

@@ -3,9 +3,9 @@ package audit
 import (
 	"slices"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/status"
 )
 
 // The checks write their remedies for kubeadm, and for an etcd that was set up by hand. This file adapts them to other installers.

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // observation holds everything that is known about a control plane. The fields for a part that could not be observed

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Options configure an audit. Every source of information is optional. A check that needs a missing source gets the

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 func (o *observation) observeEtcd(ctx context.Context, options Options) error {

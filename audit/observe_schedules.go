@@ -14,8 +14,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Patterns for the commands and the usual names of jobs that back up etcd. The name pattern excludes jobs such as

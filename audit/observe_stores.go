@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
+	"github.com/etcdha/etcdha/status/observed"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 

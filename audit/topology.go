@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status"
 )
 
 // Topology describes where the parts of a control plane run, their state, and what happens if each host fails. A part

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // fronted gives each apiserver a certificate of its own, which it shows behind the common address.

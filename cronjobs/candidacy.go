@@ -7,8 +7,8 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
 )
 
 // reconfigurer is an [Elector] that can go on with a changed configuration of its cluster.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // A snapshot and a defragmentation wait for each other. Other jobs do not.

@@ -24,8 +24,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Worker does the jobs of one cluster. Its methods may be called concurrently.

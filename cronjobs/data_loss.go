@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // notifyDataLoss sends an event when the cluster has lost its data, and when the loss is resolved. Only the active

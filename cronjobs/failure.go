@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
 )
 
 // addAttempt returns the failure after one more failed attempt. before is nil at the first failed attempt, and is not modified.

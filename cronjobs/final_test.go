@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Errors that may be temporary are retried: all errors of a snapshot except usage errors, and joined errors

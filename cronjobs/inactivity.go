@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // inactivity tracks a period in which this instance sees no active instance for the cluster, or cannot start the cluster.

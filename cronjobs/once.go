@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Once runs one job of one cluster now, with all its attempts, records it, and returns its error.
@@ -135,7 +135,7 @@ func (d *Daemon) onceWithLock(ctx context.Context, o *openCluster, j *job) (reco
 		MayOverlap: !job.Traits().NeedsLock, // a backup too many does no harm
 		Taken: func(who string) {
 			holder = who
-			if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {
+			if !job.Traits().NeedsLock || !strings.HasSuffix(who, status.OnceSuffix) {
 				stop()
 			}
 		},
@@ -215,7 +215,7 @@ func lockError(e Elector, holder string, j *job) error {
 		return fmt.Errorf("%w: %w", errTimeout, trouble)
 	case holder == "":
 		return errTimeout
-	case strings.HasSuffix(holder, election.OnceSuffix):
+	case strings.HasSuffix(holder, status.OnceSuffix):
 		return fail.WithHint(errTimeout, "instance %s is currently running a job for this cluster", holder)
 	}
 	return fail.WithHint(fmt.Errorf("%s is active: %w", holder, errDaemonActive), "while that daemon is active, %s", status.ByHand(j.Name))

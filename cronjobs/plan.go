@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/duration"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // MaxMissed caps the count of skipped scheduled runs that a [status.Record] reports.

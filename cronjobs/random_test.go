@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Days of schedules with everything that can go wrong: instances are killed, stopped and started; the lock changes hands or is

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 const (

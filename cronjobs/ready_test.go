@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // A daemon is ready when it can run the jobs of any cluster, whether or not they succeed.

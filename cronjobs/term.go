@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 const (

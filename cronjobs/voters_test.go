@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // resizing is a cluster with a daily backup, whose members a test changes. The world's mu guards it.

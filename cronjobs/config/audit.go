@@ -3,7 +3,7 @@ package config
 import (
 	"fmt"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Audit configures the audit job.

@@ -9,10 +9,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot/retention"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Cluster is the configuration of one etcd cluster, merged with the "defaults" section of the file.

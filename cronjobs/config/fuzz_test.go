@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Any content is either read or refused with complete errors. No error contains the value of a variable or

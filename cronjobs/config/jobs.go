@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Job is a scheduled job.

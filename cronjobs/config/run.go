@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Run describes a single run of one job. Such a run reads only the variables and files that the job needs, so its

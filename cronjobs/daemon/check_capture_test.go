@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 func TestCheckOfCapture(t *testing.T) {

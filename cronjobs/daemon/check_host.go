@@ -16,10 +16,8 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/cronjobs/server"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
@@ -27,6 +25,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // errorOrNil converts a list of errors to an error. It returns nil for an empty list, which a plain conversion would not do.

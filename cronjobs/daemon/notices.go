@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // newNotice returns an alert that records that a notice (a one-time event) was sent. A notice has no recovery, so the alert is

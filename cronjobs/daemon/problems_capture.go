@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 func (v view) captureProblem(c status.Coverage) problem {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // problemSuffix returns the suffix " (was: ...)" for a recovery message. The suffix quotes the problem of the open alert.

@@ -26,10 +26,10 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/page"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/server"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/exposed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
+	"github.com/etcdha/etcdha/status"
 )
 
 // LastWords is how long a stopping daemon waits for its events to be sent. The next active instance sends the alerts that were
@@ -237,7 +237,7 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 func (s *Service) registry(c config.Cluster) *jobs.Registry {
 	self := s.Jobs.Instance
 	if s.Single != nil {
-		self += election.OnceSuffix
+		self += status.OnceSuffix
 	}
 
 	return jobs.NewRegistry(c, jobs.RegistryOptions{

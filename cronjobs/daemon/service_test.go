@@ -13,8 +13,8 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // setUpDelay is the delay before an alert for a step that the user may be about to take after "etcdha init". It is long enough

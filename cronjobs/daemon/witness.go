@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // keptWitnesses limits how many witnesses (daemons that saw the problem) an alert records. Without a limit the list could keep

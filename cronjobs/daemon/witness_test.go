@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 func recovered(c *status.Cluster) { beginLineage(c, "8d1e2f3a4b5c6d7e") }

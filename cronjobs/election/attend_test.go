@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/status"
 )
 
 // The member on a host is replaced by one with the highest id. The entry on the attendance list names the new
@@ -76,7 +77,7 @@ func TestNoHandoverToSingleRun(t *testing.T) {
 		w := newWorld(t, 1, 11, 22)
 		once := "" // a name that the cluster would prefer
 		for n := 0; once == "" || election.Prefer("production", []string{"cp-1", once}) != once; n++ {
-			once = fmt.Sprintf("job-%d%s", n, election.OnceSuffix)
+			once = fmt.Sprintf("job-%d%s", n, status.OnceSuffix)
 		}
 		one, run := w.host("cp-1", 11), w.host(once, 22)
 		w.start(one)

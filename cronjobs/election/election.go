@@ -97,10 +97,6 @@ type Attendance struct {
 // ErrAlarmed means that no instance can take the lock because of an etcd alarm.
 var ErrAlarmed = errors.New("an etcd alarm is blocking the election lock, which decides which etcdha instance runs the jobs")
 
-// OnceSuffix is appended to the name of an instance that exists for one run only. An active instance never hands over to such
-// an instance.
-const OnceSuffix = "/once"
-
 // TakenError is returned if the election lock, or the requested entry on the list of running instances, is already held. It
 // names the holder.
 type TakenError struct {

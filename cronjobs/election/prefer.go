@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/status"
 )
 
 // Prefer returns the name of the instance that should be active for a cluster, or "" if names is empty.
@@ -106,11 +108,11 @@ func (a Attendance) rank(i Instance) uint64 {
 func (a Attendance) hasOthers(self string) bool { return len(a.names(self, "")) > 1 }
 
 // names returns self, followed by the names of the other instances on the list. Among the others, it skips the instance named
-// by without, and any instance that exists for one run only (see [OnceSuffix]).
+// by without, and any instance that exists for one run only (see [status.OnceSuffix]).
 func (a Attendance) names(self, without string) []string {
 	names := []string{self}
 	for _, i := range a.Instances {
-		if i.Name != self && i.Name != without && !strings.HasSuffix(i.Name, OnceSuffix) {
+		if i.Name != self && i.Name != without && !strings.HasSuffix(i.Name, status.OnceSuffix) {
 			names = append(names, i.Name)
 		}
 	}

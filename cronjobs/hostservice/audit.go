@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // "etcdha init" writes one of these lines into a configuration. A user who comments out the second one does not get the first one.

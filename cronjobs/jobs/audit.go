@@ -12,12 +12,12 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // ErrFindings matches the error of an audit in which a check failed, or in which no check could run.

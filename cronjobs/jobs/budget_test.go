@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Each run reads the newest backup and two others. Old backups have their turn although more are added than read.

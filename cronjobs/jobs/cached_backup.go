@@ -3,10 +3,10 @@ package jobs
 import (
 	"context"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 // cachedBackup holds the metadata of one backup in a store's cache.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status"
 )
 
 // certificates returns the expiry dates of the certificates in use. If o is not nil, the certificates of its members

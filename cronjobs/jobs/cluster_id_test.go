@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // another starts another cluster with the certificates of the first one, so that only their ids tell them apart.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/storage"
 )
 

@@ -10,10 +10,10 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // A backup has the files of the host. If they cannot be read, the backup is taken without them, once, and the run fails. As soon

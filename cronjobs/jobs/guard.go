@@ -6,10 +6,10 @@ import (
 	"log/slog"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/status"
 )
 
 // localGuard says whether the member on this host needs "etcdha member guard". It is zero if no member was found.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // headless is a member whose replies have no header. A list of members that comes through etcd's grpc-proxy

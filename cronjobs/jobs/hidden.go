@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/hidden"
+	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/storage"
 )
 

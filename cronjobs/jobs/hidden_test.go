@@ -7,7 +7,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 func TestDeletedLockedLogSegmentsAreADanger(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // minCopyInterval decides how the daemon takes snapshots by default. If snapshots are at least this far apart, it copies the

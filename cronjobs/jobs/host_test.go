@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // By default, db files are copied only if that raises no alert of etcd's own rules.

@@ -24,8 +24,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -33,6 +31,8 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
 )

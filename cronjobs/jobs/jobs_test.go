@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 func TestEveryJobHasItsFunction(t *testing.T) {

@@ -14,9 +14,6 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
@@ -26,6 +23,9 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 func (w *Worker) observeOptions(endpoints []string) membership.ObserveOptions {

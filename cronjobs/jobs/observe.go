@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -17,6 +15,8 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 // Observe implements [cronjobs.Worker]. It reads the members and stores concurrently, so that a hung member or store

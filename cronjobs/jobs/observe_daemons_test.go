@@ -8,8 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/etcdha/etcdha/cronjobs/election"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 func TestObservedDaemons(t *testing.T) {
@@ -17,7 +16,7 @@ func TestObservedDaemons(t *testing.T) {
 	host, err := os.Hostname()
 	w.must(err)
 	w.put("etcdha/daemon/production/instances/restored", `{"who":"restored","clusterID":7}`)
-	for name, api := range map[string]string{"cp-1": "", "pod": "127.0.0.1", "cron" + election.OnceSuffix: ""} {
+	for name, api := range map[string]string{"cp-1": "", "pod": "127.0.0.1", "cron" + status.OnceSuffix: ""} {
 		t.Setenv("KUBERNETES_SERVICE_HOST", api)
 		entry := acquire(w, w.registry(name).Attend)
 		defer func() { w.must(entry.Release(t.Context())) }()

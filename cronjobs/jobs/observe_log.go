@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/status"
 )
 
 // logPeriod is the time between two reads of an up-to-date change log. A read is expensive. It costs one listing, plus

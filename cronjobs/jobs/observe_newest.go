@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
 )
 
 // readNewest checks that a store delivers its newest backup, which is nil if the store has none. The cache cannot tell, because it

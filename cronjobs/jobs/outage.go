@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -19,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/storage"
 )
 

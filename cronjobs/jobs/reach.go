@@ -7,10 +7,10 @@ import (
 	"io"
 	"path"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Reach returns an error if no member responds on a new connection, or if any store cannot be read. canSave reports

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/audit"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // MayPass reports whether a failed job might pass if it ran again. An audit might pass if one of its findings was fixed.

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // A run that lasts beyond the next slot can start its backup after that slot. The backup does not count for

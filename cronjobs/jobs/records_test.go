@@ -12,11 +12,11 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 var aSlot = time.Date(2026, 11, 20, 23, 0, 0, 0, time.UTC)

@@ -9,11 +9,11 @@ import (
 	"strconv"
 
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/node/mountpoint"
+	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage"
 )
 

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // A backup has a runbook that opens the store as the daemon does.

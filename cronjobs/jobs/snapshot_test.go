@@ -12,9 +12,9 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage"
 )
 

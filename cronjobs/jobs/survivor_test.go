@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -16,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Two of three members are down. The instance on the host of the third one saves its data to each available

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Unrecorded implements [cronjobs.Records]. It builds a job record for a backup that has none. This happens if the daemon

@@ -10,9 +10,9 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // flagOfOurs matches flags of other commands, which a daemon does not have. It does not match a flag with a

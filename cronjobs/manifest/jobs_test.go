@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
 	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Each job that a CronJob can run has one, with its deadline and its memory. The other jobs are refused.

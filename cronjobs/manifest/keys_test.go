@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // given returns the variables, the keys of Secrets and the paths of the node that a pod can read, sorted.

@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 func (s *scrape) store(c *status.Cluster, st *status.Store) {

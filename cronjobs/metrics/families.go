@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // family describes one metric and the names of its labels.

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
 )
 
 // Metrics exports the metrics of one daemon instance. It stores only the counters, and computes all gauges from the current

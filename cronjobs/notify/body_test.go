@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Text from outside stays text in the body for each service.

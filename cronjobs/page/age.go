@@ -3,7 +3,7 @@ package page
 import (
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // asOf returns the time of the oldest reading of members or of a store, or now if nothing was read yet. It ignores a reading that has

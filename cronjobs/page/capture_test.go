@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 func TestCapture(t *testing.T) {

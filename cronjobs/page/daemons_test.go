@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/page"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 func TestDaemonsAreListed(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/etcdha/etcdha/cronjobs/page"
-	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/status"
 )
 
 // document is a parsed page.

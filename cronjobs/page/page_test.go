@@ -11,9 +11,9 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/etcdha/etcdha/cronjobs/page"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 // The page begins with whether the cluster is safe. Then it gives each reason with its fix.

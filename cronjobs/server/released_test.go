@@ -6,9 +6,9 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/page"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 // All released routes still answer, with their content types.

@@ -21,10 +21,10 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // installation is what etcdha init sets up, with a member and a metered bucket.

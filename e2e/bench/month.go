@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // measureBill counts the requests and bytes of what init sets up, with and without a lock of 30 days.

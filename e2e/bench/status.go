@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // hoursOfAYear is the number of backups for the default of -keys.

@@ -11,10 +11,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
+	"github.com/etcdha/etcdha/status"
 )
 
 // holeMiB is the free space in a fragmented db. It exceeds what gRPC buffers of a snapshot that nobody reads.

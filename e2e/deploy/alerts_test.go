@@ -15,9 +15,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdha/etcdha/cronjobs/metrics"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 // The released alert rules, and their tests.

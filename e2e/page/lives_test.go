@@ -14,9 +14,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 // comesBack is the event of a tab that becomes visible again.

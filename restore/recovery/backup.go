@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
+	"github.com/etcdha/etcdha/status"
 )
 
 // Backup describes the backup and the change log that a host would restore.

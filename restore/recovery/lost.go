@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/status"
 )
 
 // findLost returns the loss of data that "etcdha status" would report for the cluster, or nil. That check compares the

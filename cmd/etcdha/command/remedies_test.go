@@ -10,12 +10,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 var commandInHint = regexp.MustCompile(`\b(etcdha|journalctl|timedatectl|age-keygen) [^,;\n]+`)

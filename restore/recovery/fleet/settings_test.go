@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/status"
 )
 
 func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {

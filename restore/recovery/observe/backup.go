@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -18,6 +16,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/hidden"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 // Backup describes the backup that a restore from the stores would use. It skips the backups in q.Damaged. urls lists all

@@ -7,8 +7,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/status"
 )
 
 // lineageJSON describes the space that an earlier series of backups (lineage) takes in a store. Each restore starts a new

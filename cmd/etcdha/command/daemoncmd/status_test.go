@@ -13,16 +13,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
-	"github.com/etcdha/etcdha/cronjobs/status/statustest"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/unfinished"
+	"github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/jobname"
+	"github.com/etcdha/etcdha/status/observed"
+	"github.com/etcdha/etcdha/status/statustest"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output; read the difference before you commit it")

@@ -9,10 +9,10 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 // printMemberStatus prints the state of a cluster. If next is not empty, it is suggested as the next command to run.

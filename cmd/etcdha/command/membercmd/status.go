@@ -11,7 +11,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 	"github.com/etcdha/etcdha/membership/unfinished"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 // verdictWait is how long "member status" waits for the overall verdict (safe, warning or danger) that "etcdha status"

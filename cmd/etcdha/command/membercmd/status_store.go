@@ -8,13 +8,13 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
+	clusterstatus "github.com/etcdha/etcdha/status"
+	"github.com/etcdha/etcdha/status/observed"
 )
 
 // readStore returns the newest trusted backup and all later backups of each store, or nil if no store can be read. If

@@ -12,7 +12,6 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
+	clusterstatus "github.com/etcdha/etcdha/status"
 )
 
 // observeCommand returns the hidden "recover look" command, which a recovery runs on each host to read its state.
