@@ -193,5 +193,5 @@ vuln: $(VULN)
 
 # Checks that everything released still works; docs/testing.md has the rules. ADD=1 adds new entries at a release.
 released:
-	$(say) released 'exported Go names, command line, JSON, exit codes, configuration, metrics, routes, chart'
+	$(say) released 'command line, JSON, exit codes, configuration, metrics, routes, chart'
 	$(Q)go test -vet=off -run '^TestReleased' $(shell find . -name released_test.go -exec dirname {} +) $(if $(ADD),-args -release)

@@ -1,7 +1,5 @@
 // Package backup collects the contents of a backup other than the database: host files and the daemon's configuration.
 // The daemon and all commands use it. A missing host file never prevents the backup of the database.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package backup
 
 import (

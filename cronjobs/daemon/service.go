@@ -1,7 +1,5 @@
 // Package daemon assembles the daemon from its parts: package cronjobs, the watched configuration, the metrics, the webhooks
 // and the HTTP server. It also checks a configuration against the real clusters and stores.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package daemon
 
 import (

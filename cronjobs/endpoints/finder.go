@@ -6,8 +6,6 @@
 // A daemon never takes member addresses from a backup. On a cloned host, the backup would list the original cluster's members,
 // and the daemon would use them permanently. A process that runs one job and exits, such as a CronJob, has more ways to find
 // members: see [Finder.UseFallback].
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package endpoints
 
 import (

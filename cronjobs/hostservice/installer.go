@@ -1,8 +1,6 @@
 // Package hostservice installs the daemon as a systemd service on this host. It writes the unit and its drop-ins, gives
 // the service access to its stores, and copies the configuration and secrets from one host to another. Every step
 // preserves the results of earlier runs and is safe to repeat.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package hostservice
 
 import (

@@ -6,8 +6,6 @@
 //   - It has no etcd endpoints or etcd certificates, because they are specific to the old hosts.
 //   - It refers to no variables and no external secrets. This rule is checked again when an installation is opened,
 //     because an installation can be forged.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package installation
 
 import (

@@ -1,6 +1,4 @@
 // Package systemd embeds the files that the Linux packages use to install the service. etcdha init installs the same files.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package systemd
 
 import (

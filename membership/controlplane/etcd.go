@@ -1,7 +1,5 @@
 // Package controlplane connects the packages apiserver and membership, which do not import each other. [Etcd] gives
 // package apiserver access to the etcd members. [Apiservers] gives package membership access to the kube-apiservers.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package controlplane
 
 import (

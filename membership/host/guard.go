@@ -2,8 +2,6 @@
 //
 // All stopping and starting of these programs goes through a [Control]. A [Service] uses a Control to start an etcd that
 // is joining a cluster. [Decide] and [Guarded] are pure functions.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package host
 
 import (

@@ -5,8 +5,6 @@
 //
 // The private keys of etcd never leave their hosts. A new member's key is generated on the member's host. Its
 // certificate is signed on a host that has the CA's key.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package provision
 
 import (

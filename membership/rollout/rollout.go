@@ -7,8 +7,6 @@
 //
 // [Restarts] restarts the members one at a time with [membership.Restart]. It records its progress on the hosts,
 // because etcd may refuse writes.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package rollout
 
 import (

@@ -3,8 +3,6 @@
 // Each kind of work has its own record. A membership change is recorded in etcd, so that any host can continue it. Three
 // other kinds are recorded in files on the hosts, because etcd may be down: a restart of members, a recovery of the cluster,
 // and a change to a kube-apiserver's list of etcd servers. Unreadable records are ignored.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package unfinished
 
 import (

@@ -1,7 +1,5 @@
 // Package check compares a restored cluster with the snapshot that it was restored from. It only reads, and allows for
 // what was written since the restore. [Snapshot.Verify] judges a restore by hand.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package check
 
 import (

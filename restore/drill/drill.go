@@ -1,8 +1,6 @@
 // Package drill simulates the loss of members in a temporary cluster, and recovers as an operator would: it replaces
 // a member, restarts an etcd, and salvages the remaining data after the loss of a majority. A client reads and
 // writes during each failure, so that the result shows the effect on the cluster's users.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package drill
 
 import (

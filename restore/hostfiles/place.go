@@ -1,6 +1,4 @@
 // Package hostfiles restores the host files of a backup, such as CAs and keys, on this host. It never replaces a file.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package hostfiles
 
 import (

@@ -13,8 +13,6 @@
 //     partition or an etcd that fails to start is not a reason to restore.
 //   - etcd is never started if it could bootstrap a new cluster, and no kube-apiserver uses two clusters.
 //   - Only approved steps run. Old data is renamed, never deleted.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package recovery
 
 import (

@@ -6,8 +6,6 @@
 // from the backup.
 //
 // A [History] finds the [Moment] that a user asks for. [Follow] keeps a [Standby] up to date with the log.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package replay
 
 import (

@@ -1,7 +1,5 @@
 // Package runbook generates a recovery guide for one cluster. For each disaster, the guide lists the commands to run on
 // each host. The commands contain the cluster's names, addresses and stores, so nothing has to be looked up during an outage.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package runbook
 
 import (

@@ -3,8 +3,6 @@
 // these in the same way.
 //
 // Every command uses [Stores.Choose] to resolve a name to a backup and its changes.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package source
 
 import (

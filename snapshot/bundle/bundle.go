@@ -4,8 +4,6 @@
 // A bundle is only a cache. The store's listing determines which backups exist. A copy is returned only if the original is listed
 // with the same size and modification time. The copies are exact, so readers verify checksums and signatures as usual. See
 // docs/store-format.md for the format.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package bundle
 
 import (

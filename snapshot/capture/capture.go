@@ -9,8 +9,6 @@
 //
 // A log is useless without a backup to replay it on, so a capture also monitors the backups in the store. It takes a new
 // backup if no backup connects to the log, if the newest backup uses other keys, or if users or roles have changed.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package capture
 
 import (

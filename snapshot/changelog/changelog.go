@@ -6,8 +6,6 @@
 // A new segment is stored as an object whose name is just its number. If the store supports conditional writes, only one
 // of two competing writers can create the object. [Log.Merge] later concatenates segments into larger objects. Merging
 // does not change their bytes, so it needs no decryption key. docs/store-format.md describes the format.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package changelog
 
 import (

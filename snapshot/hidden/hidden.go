@@ -3,8 +3,6 @@
 // A lock protects a version of an object, but not the object's name: anyone with permission to delete can hide the version
 // behind a delete marker. etcdha never modifies its objects, so the oldest version is the original. A prune never deletes
 // a locked backup, so a backup that was hidden while locked has been tampered with. The package never modifies the store.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package hidden
 
 import (

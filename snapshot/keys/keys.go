@@ -1,6 +1,4 @@
 // Package keys loads the encryption and signature keys that a user specifies in flags or in the daemon's configuration.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package keys
 
 import (

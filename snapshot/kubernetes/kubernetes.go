@@ -2,8 +2,6 @@
 // kube-apiserver has stored, and turns them into manifests for kubectl apply.
 //
 // Built-in types are decoded by Kubernetes' own scheme. Custom resources stay as they are.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package kubernetes
 
 import (

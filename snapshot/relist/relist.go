@@ -5,8 +5,6 @@
 // repeated as often as a budget allows, and immediately if a recent object has changed or disappeared.
 //
 // [List] speeds up a full listing.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package relist
 
 import (

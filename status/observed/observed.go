@@ -1,7 +1,5 @@
 // Package observed converts manifests, reports and member states to the values that package status judges. The daemon,
 // the audit and etcdha member status all use this package, so that they assess a backup in the same way.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package observed
 
 import (

@@ -1,7 +1,5 @@
 // Package fleet implements [recovery.Executor] over ssh. It locks each host before observing it, and discovers further
 // hosts from the reports.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package fleet
 
 import (

@@ -1,7 +1,5 @@
 // Package observe builds the local host's report for a recovery. Anything that cannot be inspected is reported with the
 // error, never as absent. The package does not modify the host, except to pull missing images on request.
-//
-// This package is not offered to other programs, so its exported names may change. See docs/testing.md.
 package observe
 
 import (
