@@ -4,7 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/etcdha/etcdha/internal/text"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -94,14 +95,15 @@ func (o *Observation) Summary() string {
 	isSeen := count.Able+count.Corrupt >= count.Quorum()
 	switch {
 	case o.localOnly && count.Tolerates() >= 0:
-		return fmt.Sprintf("%s, %d connected, quorum %d: can lose %d", text.Count(count.Voters, "voter"), count.Able, count.Quorum(), count.Tolerates())
+		return fmt.Sprintf("%s, %d connected, quorum %d: can lose %d",
+			english.Plural(count.Voters, "voter", ""), count.Able, count.Quorum(), count.Tolerates())
 	case o.HasQuorum && o.Leader != 0 && isSeen:
 		return count.String() + o.rejoinCaveat()
 	}
 
 	answering := o.count(func(m *Member) bool { return !m.Learner && m.Status != nil })
 	missing := count.Quorum() - answering
-	voters := fmt.Sprintf("%s, %d answer", text.Count(count.Voters, "voter"), answering)
+	voters := fmt.Sprintf("%s, %d answer", english.Plural(count.Voters, "voter", ""), answering)
 	if count.Voters == 1 {
 		voters = fmt.Sprintf("1 voter, %d answer", answering)
 	}

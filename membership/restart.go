@@ -9,9 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -261,7 +262,7 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	}
 
 	if left := o.State().Lose(m.ID).Count(); r.InTurn && left.Tolerates() < 0 {
-		return fmt.Sprintf("with %s, etcd and the API will pause during each restart", text.Count(left.Voters, "voter")), nil
+		return fmt.Sprintf("with %s, etcd and the API will pause during each restart", english.Plural(left.Voters, "voter", "")), nil
 	}
 	return o.checkOutage(m, "restarts")
 }

@@ -7,8 +7,9 @@ import (
 	"io"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -117,7 +118,8 @@ func (v *Verification) addInspection(err error, took time.Duration) error {
 	r := v.Report
 	pages := r.TotalSize / r.PageSize
 	_ = v.add(RungStructure, nil, fmt.Sprintf("%d pages, %d free", pages, r.FreePages), took)
-	return v.add(RungRecords, nil, fmt.Sprintf("%s, %s, revision %d", text.Count(r.Records, "record"), text.Count(r.TotalKeys, "key"), r.Revision), took)
+	records, keys := english.Plural(int(r.Records), "record", ""), english.Plural(int(r.TotalKeys), "key", "")
+	return v.add(RungRecords, nil, fmt.Sprintf("%s, %s, revision %d", records, keys, r.Revision), took)
 }
 
 // add appends the result of a check: Match if err is nil, or Mismatch if err indicates damage. It returns any other error.

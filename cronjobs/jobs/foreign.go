@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/atomicfile"
@@ -21,7 +23,6 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -67,7 +68,7 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 	}
 
 	return fmt.Sprintf("%s of %s UTC, with %s at revision %d, restored and compared", newest.Key, status.Date(newest.Modified),
-		text.Count(report.TotalKeys, "key"), report.CurrentRevision()), nil
+		english.Plural(int(report.TotalKeys), "key", ""), report.CurrentRevision()), nil
 }
 
 // usedStores returns the cluster's stores. If the cluster has a verify-foreign job, the other backup tool's store is included.

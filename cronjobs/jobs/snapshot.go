@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/backup"
@@ -326,7 +326,7 @@ func (s *snapshotRun) summary() string {
 
 	b := s.stored[0].backup
 	text := fmt.Sprintf("%s, %s, in %s, verified, live comparison: %s",
-		joinWithAnd(ids), humanize.IBytes(uint64(b.DB.Size)), s.storeNames(), b.HashKV.Live)
+		english.WordSeries(ids, "and"), humanize.IBytes(uint64(b.DB.Size)), s.storeNames(), b.HashKV.Live)
 	if k := s.suspicious(); k != nil {
 		text += "; suspicious: " + k.backup.Suspicious
 	}
@@ -359,7 +359,7 @@ func (s *snapshotRun) storeNames() string {
 	for _, k := range s.stored {
 		names = append(names, k.name)
 	}
-	return joinWithAnd(names)
+	return english.WordSeries(names, "and")
 }
 
 // err returns the combined failures of the run, or nil. After a partial failure, the error also names the stores that
@@ -375,12 +375,4 @@ func (s *snapshotRun) err() error {
 		err = errors.Join(err, s.filesErr)
 	}
 	return err
-}
-
-// joinWithAnd joins names with commas and "and".
-func joinWithAnd(names []string) string {
-	if n := len(names); n > 1 {
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	}
-	return strings.Join(names, "")
 }

@@ -7,9 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
@@ -66,7 +67,7 @@ func (v *openedStore) checkEmpty(ctx context.Context, listed []snapshot.Listing)
 
 	had := "backups"
 	if len(seen) > 0 {
-		had = text.Count(len(seen), "backup")
+		had = english.Plural(len(seen), "backup", "")
 	}
 
 	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {

@@ -10,11 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -152,7 +153,7 @@ func listInstallers(t *testing.T, file string) {
 	}
 
 	names := installer.Names(func(i *installer.Installer) bool { return i.RunsEtcd })
-	generated(t, file, list.ReplaceAllLiteralString(string(data), "(with "+text.Or(names)+", run etcdha status"))
+	generated(t, file, list.ReplaceAllLiteralString(string(data), "(with "+english.WordSeries(names, "or")+", run etcdha status"))
 }
 
 // short writes a duration without zeros at its end, such as 10m.

@@ -13,7 +13,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/text"
+	"github.com/dustin/go-humanize/english"
 )
 
 // Data holds the fields that a template can use. docs/daemon-config.md describes them.
@@ -32,7 +32,7 @@ var builtIn embed.FS
 var Names = []string{"slack", "teams", "alertmanager"}
 
 // Choices lists [Names] for a message, as in "a, b or c".
-func Choices() string { return text.Or(Names) }
+func Choices() string { return english.WordSeries(Names, "or") }
 
 // slackEscapes escapes the only three characters that Slack decodes. Escaping prevents a text from mentioning people or
 // hiding the target of a link.

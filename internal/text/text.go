@@ -4,7 +4,6 @@
 package text
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -116,22 +115,4 @@ func Quote(s string) string {
 		return "$'" + Line(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(s)) + "'"
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// Count returns a number with a regular noun, as in "1 key" and "2 keys".
-func Count[N int | int64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}
-
-// Or lists alternatives, as in "a, b or c".
-func Or(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-
-	last := len(words) - 1
-	return strings.Join(words[:last], ", ") + " or " + words[last]
 }

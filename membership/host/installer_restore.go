@@ -16,11 +16,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -44,7 +45,7 @@ type InstallerRestore struct {
 func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *InstallerRestore, err error) {
 	i := etcdflags.OfHost("/").Installer
 	if i == nil || i.Recovery == nil {
-		names := text.Or(installer.Restorers())
+		names := english.WordSeries(installer.Restorers(), "or")
 		return nil, fail.WithHint(fail.Usagef("found no installation of %s on this host", names),
 			"install %s first; for other clusters, see docs/restore.md", names)
 	}

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdha/etcdha/internal/text"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -95,16 +96,16 @@ func (s *Snapshot) compareOrigin(cluster *Cluster, o *origin) snapshot.Check {
 		check.Hint = unusedHint
 	case o.other > 0:
 		check.Detail = fmt.Sprintf("the cluster began with %s that the snapshot lacks or has with other content, such as %q",
-			text.Count(o.other, "key"), o.otherKey)
+			english.Plural(int(o.other), "key", ""), o.otherKey)
 	case writes > cluster.possibleWrites():
 		check.Detail = "the cluster began with newer data than the snapshot: its raft log is too short for its revision"
 	case missing == 0 && s.readErr != nil:
 		check.Verdict = snapshot.NotComparable
 		check.Detail = fmt.Sprintf("the cluster began with %s, as the backup; their content was not compared: %v",
-			text.Count(o.same, "key"), s.readErr)
+			english.Plural(int(o.same), "key", ""), s.readErr)
 	case missing == 0:
 		check.Verdict = snapshot.Match
-		check.Detail = fmt.Sprintf("the cluster began with the snapshot's %s", text.Count(o.same, "key"))
+		check.Detail = fmt.Sprintf("the cluster began with the snapshot's %s", english.Plural(int(o.same), "key", ""))
 	case s.mayHaveLeftOut(o):
 		check.Verdict = snapshot.NotComparable
 		check.Detail = fmt.Sprintf("%d of the snapshot's %d keys were found; objects were left out, as with --without", o.same, s.keys)

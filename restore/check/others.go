@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dustin/go-humanize/english"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/text"
@@ -50,7 +51,7 @@ func (s *Snapshot) compareOthers(ctx context.Context, cluster *Cluster, live Liv
 	}
 	if len(serving) == 0 {
 		return &snapshot.Check{Name: "others", Verdict: snapshot.Match,
-			Detail: "no other cluster answers at the addresses of " + text.Count(len(others), "former member")}
+			Detail: "no other cluster answers at the addresses of " + english.Plural(len(others), "former member", "")}
 	}
 
 	const rejoin = "\n  etcdha host set-aside && etcdha member join --endpoints="

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -111,7 +111,7 @@ func compareMembers(ctx context.Context, cluster *Cluster, live Live) (*snapshot
 		}
 	}
 
-	check := &snapshot.Check{Name: "members", Verdict: snapshot.Match, Detail: text.Count(healthy, "voter") + " with the same data"}
+	check := &snapshot.Check{Name: "members", Verdict: snapshot.Match, Detail: english.Plural(healthy, "voter", "") + " with the same data"}
 	if healthy == 1 {
 		check.Detail = "only one voter to compare"
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
@@ -62,7 +64,8 @@ func (v *View) keysLackedByHosts(c *Content) (err error) {
 				lack = "has a different key named"
 			}
 
-			err = errors.Join(err, fmt.Errorf("kube-apiserver on %s %s %s (%s)", names(on), lack, u.Name, text.Count(u.Objects, "object")))
+			objects := english.Plural(int(u.Objects), "object", "")
+			err = errors.Join(err, fmt.Errorf("kube-apiserver on %s %s %s (%s)", names(on), lack, u.Name, objects))
 			hints = append(hints, v.addKeyHint(u, on[0].APIServer.KeysFile))
 		}
 	}
@@ -101,7 +104,7 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 
 	var keys []string
 	for _, u := range filter(c.Encryption, func(u kubernetes.KeyUse) bool { return u.Unread > 0 && !u.IsKMS }) {
-		keys = append(keys, fmt.Sprintf("the key %s (%s)", u.Name, text.Count(u.Unread, "object")))
+		keys = append(keys, fmt.Sprintf("the key %s (%s)", u.Name, english.Plural(int(u.Unread), "object", "")))
 	}
 	if len(keys) == 0 {
 		return nil

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -150,7 +152,7 @@ func (s *source) successorTasks(lost []*Unreachable) []Task {
 	return []Task{{
 		Why: fmt.Sprintf("The cluster has only %d of its %d voters. To use a lost host again, see docs/recover.md#consent.\n"+
 			"To replace %s, prepare %s (%s), and run on a host of the cluster",
-			voters, voters+len(lost), labels(lost), text.Count(len(lost), "new host"), page),
+			voters, voters+len(lost), labels(lost), english.Plural(len(lost), "new host", ""), page),
 		Command: advice.OfHost(s.hasNodes()).AddNew(len(lost)),
 	}}
 }

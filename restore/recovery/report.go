@@ -16,7 +16,6 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
@@ -163,7 +162,7 @@ func (v *View) Diagnosis() string {
 		store = " The store is not needed, so --rev has no effect."
 	}
 	if s.mode == modeSalvage && v.Salvage.Unverified > 0 {
-		store = " " + text.Count(v.Salvage.Unverified, "value") + " could not be compared with a second copy." + store
+		store = " " + english.Plural(v.Salvage.Unverified, "value", "") + " could not be compared with a second copy." + store
 	}
 
 	switch {
@@ -176,7 +175,7 @@ func (v *View) Diagnosis() string {
 	case s.mode == modeStart:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
 		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd on those hosts will not lose any data.",
-			len(voters), text.Count(len(s.state.voters()), "member")) + store
+			len(voters), english.Plural(len(s.state.voters()), "member", "")) + store
 	case s.mode == modeSalvage && v.Salvage.isComplete() && len(v.Moves) > 0:
 		return fmt.Sprintf("The members have new addresses. A salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.mode == modeSalvage && v.Salvage.isComplete():

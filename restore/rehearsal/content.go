@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -35,7 +35,7 @@ func (s *stages) compareContent(ctx context.Context) (string, error) {
 		}
 	}
 
-	return fmt.Sprintf("%s equal on all %d", text.Count(want.keys, "key"), len(s.clients)), nil
+	return fmt.Sprintf("%s equal on all %d", english.Plural(int(want.keys), "key", ""), len(s.clients)), nil
 }
 
 // contentSum is a digest of a set of key-values.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/google/go-cmp/cmp"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/backend"
@@ -66,7 +67,7 @@ func TestAGoodSnapshotPassesEveryStage(t *testing.T) {
 				"hash":           fmt.Sprintf("HashKV %08x at revision %d on all %d", snap.Report.HashKV, revision, members),
 				"keys":           "keys that match the snapshot: 4, prefixes: 2",
 				"write":          fmt.Sprintf("committed at revision %d", revision+1),
-				"bumped content": fmt.Sprintf("%d keys equal on all %d", podCount-2+1, members),
+				"bumped content": fmt.Sprintf("%s keys equal on all %d", humanize.Comma(podCount-2+1), members),
 				"bumped history": fmt.Sprintf("compacted up to revision %d", revision+1_000_000_000),
 				"bumped write":   fmt.Sprintf("committed at revision %d", revision+1_000_000_001),
 			} {
@@ -111,7 +112,8 @@ func TestInheritedState(t *testing.T) {
 			"bumped content": "0 keys equal",
 		}},
 		{"the mark of an earlier restore with a bump", same(t, dbtest.Alter(t, good, withBump)), map[string]string{
-			"hash": "HashKV ", "write": fmt.Sprintf("committed at revision %d", bumped+1), "bumped content": fmt.Sprintf("%d keys equal", podCount-2+1),
+			"hash": "HashKV ", "write": fmt.Sprintf("committed at revision %d", bumped+1),
+			"bumped content": humanize.Comma(podCount-2+1) + " keys equal",
 		}},
 		{"keys that were all deleted", same(t, newDeserted(t, false)), map[string]string{
 			"keys": "keys that match the snapshot: 2, prefixes: 1", "write": "committed at revision 5",

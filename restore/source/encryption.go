@@ -10,7 +10,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -102,7 +101,7 @@ func keyCheck(uses []kubernetes.KeyUse) snapshot.Check {
 	var proven []kubernetes.KeyUse
 	var decrypted int64
 	for _, u := range uses {
-		key := fmt.Sprintf("%s (%s)", u.Name, text.Count(u.Unread, "object"))
+		key := fmt.Sprintf("%s (%s)", u.Name, english.Plural(int(u.Unread), "object", ""))
 		switch {
 		case u.IsKMS:
 			plugins = append(plugins, "backups cannot include the key used by KMS plugin "+key)
@@ -122,7 +121,7 @@ func keyCheck(uses []kubernetes.KeyUse) snapshot.Check {
 		check.Verdict = snapshot.NotComparable
 	}
 	if len(proven) > 0 {
-		parts = append(parts, fmt.Sprintf("the host files in the backup decrypt %s with %s", text.Count(decrypted, "object"),
+		parts = append(parts, fmt.Sprintf("the host files in the backup decrypt %s with %s", english.Plural(int(decrypted), "object", ""),
 			describeKeys(proven)))
 	}
 	check.Detail = strings.Join(parts, "; ")

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/etcdha/etcdha/internal/text"
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -32,7 +33,8 @@ func (s *Source) rollBack(ctx context.Context, in *Opened, dir string) (*Opened,
 	out.RolledBackFrom = in.Report.CurrentRevision()
 	out.Checks = append(in.Checks, snapshot.Check{
 		Name: checkMoment, Verdict: snapshot.Match, Seconds: s.now().Sub(start).Seconds(),
-		Detail: fmt.Sprintf("rolled back to revision %d: %s, HashKV %08x", r.CurrentRevision(), text.Count(r.TotalKeys, "key"), r.HashKV),
+		Detail: fmt.Sprintf("rolled back to revision %d: %s, HashKV %08x",
+			r.CurrentRevision(), english.Plural(int(r.TotalKeys), "key", ""), r.HashKV),
 	})
 	return out, nil
 }

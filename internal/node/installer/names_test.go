@@ -3,7 +3,7 @@ package installer
 import (
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/text"
+	"github.com/dustin/go-humanize/english"
 )
 
 func TestInstallerNamesComeFromTheTable(t *testing.T) {
@@ -18,7 +18,7 @@ func TestInstallerNamesComeFromTheTable(t *testing.T) {
 		"Kubespray":                   Names(func(i *Installer) bool { return !i.RunsEtcd }),
 		"":                            Names(func(*Installer) bool { return false }),
 	} {
-		if got := text.Or(names); got != want {
+		if got := english.WordSeries(names, "or"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -55,5 +55,5 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 	}
 
 	console.Printf(w, "  note     %s: %s, %s%s; keep.lineages lets them expire\n",
-		text.Count(len(names), "earlier lineage"), text.Count(backups, "backup"), bound, humanize.IBytes(uint64(bytes)))
+		english.Plural(len(names), "earlier lineage", ""), english.Plural(backups, "backup", ""), bound, humanize.IBytes(uint64(bytes)))
 }

@@ -3,18 +3,18 @@ package hostcmd
 import (
 	"context"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
 func restoreCommand() *cli.Command {
-	restorers := text.Or(installer.Restorers())
+	restorers := english.WordSeries(installer.Restorers(), "or")
 
 	return &cli.Command{
 		Name:      "restore",

@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/installation"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -93,7 +94,8 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	k := set.kept
 	c := f.Clusters[0]
 	s.ok("installation", "from backup %s: %s, %s, %s", k.From.ID,
-		text.Count(len(c.Jobs), "job"), text.Count(len(f.Webhooks), "webhook"), text.Count(len(pingURLs(f)), "ping"))
+		english.Plural(len(c.Jobs), "job", ""), english.Plural(len(f.Webhooks), "webhook", ""),
+		english.Plural(len(pingURLs(f)), "ping", ""))
 	for _, store := range c.Stores {
 		s.ok("backups to", "%s", source.Place(store.URL))
 	}

@@ -14,11 +14,12 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/keys"
@@ -95,7 +96,7 @@ func (s *setup) signExisting(ctx context.Context, catalogs []*snapshot.Catalog, 
 		}
 
 		if n > 0 {
-			s.ok("signatures", "signed %s in %s", text.Count(n, "earlier backup"), catalog.Store)
+			s.ok("signatures", "signed %s in %s", english.Plural(n, "earlier backup", ""), catalog.Store)
 		}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -39,7 +41,7 @@ func NameSnapshots(c *cmdline.Call, dir string) error {
 		lines = append(lines, "it also has the files of a member, which may be newer: etcdha restore salvage "+text.Quote(dir)+" --out FILE")
 	}
 
-	return fail.WithHint(fail.Usagef("%s is a directory with %s", dir, text.Count(len(found), "snapshot file")),
+	return fail.WithHint(fail.Usagef("%s is a directory with %s", dir, english.Plural(len(found), "snapshot file", "")),
 		"name the file; the newest is first:\n%s", strings.Join(lines, "\n"))
 }
 

@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -76,6 +76,6 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to include in an encrypted backup; may be repeated. " +
-			"Instead of a file, name an installer (kubeadm, " + text.Or(installer.Words()) + ") to include its CAs, private keys " +
-			"and configuration. On a control-plane node, these are included anyway, unless you pass none"}
+			"Instead of a file, name an installer (kubeadm, " + english.WordSeries(installer.Words(), "or") + ") " +
+			"to include its CAs, private keys and configuration. On a control-plane node, these are included anyway, unless you pass none"}
 }

@@ -142,7 +142,8 @@ func describeChosen(choice *source.Choice, found source.Ambiguity) string {
 }
 
 func candidate(what string, b *snapshot.Backup, line string) string {
-	return fmt.Sprintf("%s (%s, %s), from %s:\n  %s", what, Age(b.Started), text.Count(b.TotalKeys, "key"), text.Line(b.Writer()), line)
+	keys := english.Plural(int(b.TotalKeys), "key", "")
+	return fmt.Sprintf("%s (%s, %s), from %s:\n  %s", what, Age(b.Started), keys, text.Line(b.Writer()), line)
 }
 
 // stateCandidate is like candidate, for a backup that may be followed by captured changes.

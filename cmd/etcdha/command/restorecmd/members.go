@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -133,7 +134,7 @@ func (o *restoreOptions) unnamedError(c *cmdline.Call, all, local []membership.T
 	}
 
 	err := fail.Unsafef("this host runs %s, one of %d voters, but no members are named: each host would get a cluster of its own",
-		text.Or(names), len(all))
+		english.WordSeries(names, "or"), len(all))
 	return fail.WithHint(err, "%s", strings.Join(choices, "\n"))
 }
 

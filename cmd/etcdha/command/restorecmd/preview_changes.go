@@ -6,12 +6,12 @@ import (
 	"io"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/preview"
 	"github.com/etcdha/etcdha/restore/source"
 )
@@ -37,7 +37,7 @@ func previewChanges(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 
 // printChanges prints how a restore would change the live cluster. present is nil if the cluster does not answer.
 func printChanges(w io.Writer, p *preview.Preview, back *source.Opened, present *option.OpenDB) {
-	keys := text.Count(back.Report.TotalKeys, "key")
+	keys := english.Plural(int(back.Report.TotalKeys), "key", "")
 	if present == nil {
 		fmt.Fprintf(w, "\nThe cluster will have %s. The changed objects cannot be listed, because the cluster is not responding.\n", keys)
 	} else {

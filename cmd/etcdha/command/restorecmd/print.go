@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -35,7 +37,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	console.Printf(w, "Restored %s into %s\n\n", name, dataDirOf(o))
 	console.Printf(w, "  member     %s %x of cluster %x\n", o.Name, r.MemberID, r.ClusterID)
 	fmt.Fprintf(w, "  content    revision %d, %s, HashKV %08x, verified during the restore\n",
-		r.Report.Revision, text.Count(r.Report.TotalKeys, "key"), r.Report.HashKV)
+		r.Report.Revision, english.Plural(int(r.Report.TotalKeys), "key", ""), r.Report.HashKV)
 
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
 		fmt.Fprintf(w, "  %s\n",

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -167,7 +168,7 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 // failures that --drill simulates.
 func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recovered *time.Duration) {
 	start := cmdline.Now()
-	console.Printf(w, "Rehearsing %s with %s\n", src.Name, text.Count(r.Members, "member"))
+	console.Printf(w, "Rehearsing %s with %s\n", src.Name, english.Plural(r.Members, "member", ""))
 	r.OnCheck = func(check snapshot.Check) {
 		console.PrintCheck(w, check)
 		if !strings.HasPrefix(check.Name, "bumped") && !strings.HasPrefix(check.Name, "lost") {

@@ -7,13 +7,13 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/restore/runbook"
@@ -254,7 +254,8 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 		Log:     c.Log,
 	}
 	book.AddCheck(&r, self)
-	console.Printf(c.Stdout, "Running the runbook for %s on a temporary cluster with %s\n", src.Name, text.Count(r.Members, "member"))
+	console.Printf(c.Stdout, "Running the runbook for %s on a temporary cluster with %s\n",
+		src.Name, english.Plural(r.Members, "member", ""))
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }
 
 	checks, logs, err := src.Rehearse(ctx, r)

@@ -10,7 +10,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -209,7 +208,8 @@ func printList(w io.Writer, title string, items []string) {
 }
 
 func printSalvageResult(w io.Writer, result *salvage.Result) {
-	fmt.Fprintf(w, "  %s: revision %d, %s\n", console.Size(result.Report.TotalSize), result.Report.Revision, text.Count(result.Report.TotalKeys, "key"))
+	fmt.Fprintf(w, "  %s: revision %d, %s\n", console.Size(result.Report.TotalSize), result.Report.Revision,
+		english.Plural(int(result.Report.TotalKeys), "key", ""))
 	if result.Unconfirmed > 0 {
 		fmt.Fprintf(w, "  includes %s that may never have been acknowledged to a client\n", english.Plural(result.Unconfirmed, "entry", "entries"))
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
@@ -241,5 +240,6 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 		return all, nil
 	}
 	first := problems[0]
-	return all, fmt.Errorf("%s could not be read or copied, including %s: %w", text.Count(len(problems), "backup"), first.ID, first.Err)
+	return all, fmt.Errorf("%s could not be read or copied, including %s: %w",
+		english.Plural(len(problems), "backup", ""), first.ID, first.Err)
 }

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -196,7 +196,7 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 
 	switch {
 	case r.Unread > 0:
-		return fmt.Errorf("%s could not be read:\n  %w", text.Count(r.Unread, "object"), errors.Join(r.Errors...))
+		return fmt.Errorf("%s could not be read:\n  %w", english.Plural(r.Unread, "object", ""), errors.Join(r.Errors...))
 	case r.Objects+r.Omitted+r.Same+r.Ending > 0:
 		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
 		return nil

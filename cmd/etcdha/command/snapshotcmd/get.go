@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -49,7 +50,7 @@ func getCommand() *cli.Command {
 it is unpacked and verified too.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes,
-				Usage: "raise the revision for Kubernetes; use this if " + text.Or(needBump) + " will restore the file"},
+				Usage: "raise the revision for Kubernetes; use this if " + english.WordSeries(needBump, "or") + " will restore the file"},
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
 				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
 			&cli.BoolFlag{Name: "skip-hash-check", Destination: &o.skipHashCheck, Usage: "allow a source that has no digest, as for restore"},

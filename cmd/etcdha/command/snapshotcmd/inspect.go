@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -14,7 +15,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -85,7 +85,9 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 	}
 	for _, share := range u.Types {
 		tiles = append(tiles, treemap.Tile{
-			Label: strings.TrimSuffix(typeOf(share)+" -n "+share.Namespace, " -n "), Detail: fmt.Sprintf("%s, %s", console.Size(share.Bytes), text.Count(share.Objects, "object")), Weight: share.Bytes,
+			Label:  strings.TrimSuffix(typeOf(share)+" -n "+share.Namespace, " -n "),
+			Detail: fmt.Sprintf("%s, %s", console.Size(share.Bytes), english.Plural(int(share.Objects), "object", "")),
+			Weight: share.Bytes,
 		})
 	}
 	return treemap.SVG(fmt.Sprintf("%s: %s", name, console.Size(u.Size)), tiles)

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/hidden"
@@ -81,7 +81,7 @@ func (l listed) encrypted() string {
 	if l.Encryption == nil {
 		return "no"
 	}
-	return text.Count(len(l.Encryption.Recipients), "key")
+	return english.Plural(len(l.Encryption.Recipients), "key", "")
 }
 
 // unreadable is an entry whose manifest cannot be read or lacks a valid signature.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -116,7 +118,7 @@ func (o *listOptions) printStores(c *cmdline.Call, stores []source.Store, all []
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		console.Printf(w, "Store %s: %s\n", in.store, text.Count(len(in.rows), "backup"))
+		console.Printf(w, "Store %s: %s\n", in.store, english.Plural(len(in.rows), "backup", ""))
 		if err := printList(w, in.rows); err != nil {
 			return err
 		}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -194,7 +194,7 @@ func changedObject(c kubernetes.Change) string {
 		name += " -n " + c.Namespace
 	}
 	if c.Objects > 0 {
-		name = strings.Join([]string{name, fmt.Sprintf("and %s in it", text.Count(c.Objects, "object"))}, ", ")
+		name = fmt.Sprintf("%s, and %s in it", name, english.Plural(c.Objects, "object", ""))
 	}
 	return name
 }

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -262,7 +262,7 @@ func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan,
 		console.PrintRow(tab, "  REMOVE", l.Name, "together with the last backup of its lineage")
 	}
 	for _, o := range plan.Others {
-		stays := fmt.Sprintf("%s until %s, not touched", text.Count(o.Backups, "backup"), o.Newest.UTC().Format("2006-01-02 15:04Z"))
+		stays := fmt.Sprintf("%s until %s, not touched", english.Plural(o.Backups, "backup", ""), o.Newest.UTC().Format("2006-01-02 15:04Z"))
 		if o.Reason != "" {
 			stays += ": " + o.Reason
 		}

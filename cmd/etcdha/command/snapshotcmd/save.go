@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -277,7 +278,8 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 			"the snapshot has only one member's data, and may lack writes that other members had. \"latest\" never selects an emergency backup"))
 	}
 	fmt.Fprintf(w, "Server version %s\n", s.Member.Status.Version)
-	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %s\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, text.Count(saved.Report.TotalKeys, "key"))
+	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %s\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member),
+		saved.Report.Revision, english.Plural(int(saved.Report.TotalKeys), "key", ""))
 	console.PrintChecks(w, checks)
 }
 
