@@ -43,10 +43,7 @@ func UnitFor(program string) string {
 
 // earlierUnits lists the SHA-256 digests of the unit files that etcdha init installed in earlier releases.
 var earlierUnits = []string{
-	"d97db9ca8559561a6ad21ea04c3d5fcb3adeb9616f135d25f0e350785c227411", // as installed by commit b5209023
-	"a069f9d4c65856abc9f6276fd2b432ece532255df119bb7ac7ccd57089c29017", // as installed by commit 970e4329
-	"8734d2819aa59da75188c21567224d15826f7648168426a4ef7dc93bb515db4e", // as installed by commit 7ea32ac5
-	"4b97ed30917b37e206903385543541a47345e99159736f5ae3cab0f269a425d6", // as installed by commits fd3e7400, 17d524a1 and 947a2f31
+	"4b97ed30917b37e206903385543541a47345e99159736f5ae3cab0f269a425d6", // as installed by commit 947a2f31
 }
 
 var startLine = regexp.MustCompile(`(?m)^ExecStart=(.+) daemon `)

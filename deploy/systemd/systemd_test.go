@@ -7,13 +7,7 @@ import (
 )
 
 func TestOnlyAnUneditedUnitIsUpdated(t *testing.T) {
-	for _, name := range []string{"etcdha.service", "etcdha-7ea32ac5.service", "etcdha-fd3e7400.service"} {
-		t.Run(name, func(t *testing.T) { checkUpdate(t, "../../e2e/testdata/released/"+name) })
-	}
-}
-
-func checkUpdate(t *testing.T, file string) {
-	released, err := os.ReadFile(file)
+	released, err := os.ReadFile("testdata/released.service")
 	if err != nil {
 		t.Fatal(err)
 	}

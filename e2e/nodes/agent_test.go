@@ -4,10 +4,8 @@ package nodes
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
-	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/e2e/lab"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
@@ -17,6 +15,8 @@ const (
 	agentManifest = "/etc/kubernetes/manifests/etcdha-follow.yaml"
 	installAgent  = "etcdha apiserver install --period 2s --settle 4s --timeout 5m --render "
 	agentMetrics  = "curl -sS --insecure https://127.0.0.1:8383/metrics"
+
+	agentReadiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"
 )
 
 // byAgents replaces a member while the static pod and the unit of apiserver install run. They give the new list to their apiservers before the
@@ -62,25 +62,16 @@ func (r *rewiring) byAgents() {
 	))
 }
 
-// addService sets up the service as the tutorial does. The agent on cp2 has the directory of earlier releases, and their unit
-// of the service keeps it out. Later, systemd gives its files to the service. Both agents have to work afterwards, without a restart.
+// addService sets up the service as the tutorial does. Both agents have to work afterwards, without a restart.
 func (r *rewiring) addService() {
-	const readiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"
-	unit, err := os.ReadFile("../testdata/released/etcdha.service")
-	expect.NoError(r.t, err)
-	r.cp2.write("/etc/systemd/system/etcdha.service", string(unit))
-	r.cp2.must(systemd.AddUser + "systemctl start etcdha; systemctl stop etcdha")
-	r.cp2.must(installAgent + "systemd --copies /var/lib/etcdha/apiserver >/etc/systemd/system/etcdha-follow.service")
+	r.cp2.must(installAgent + "systemd >/etc/systemd/system/etcdha-follow.service")
 	r.cp2.must("systemctl enable --now etcdha-follow")
-	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied' | grep 'install the agent again'")
 
 	r.cp1.must(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s etcdha init --store '%s'",
 		siteWriter, siteWriterSecret, startSiteStore(r.members[1])))
 	r.cp1.must("rm " + recoveryKey + "; etcdha init --hosts cp2")
-	r.cp2.must(`touch /var/lib/etcdha/apiserver/planted; chmod 600 /var/lib/etcdha/apiserver/planted; chown 0:0 /var/lib/etcdha
-systemctl restart etcdha; stat -c %U /var/lib/etcdha/apiserver{,/planted} | xargs | grep -x 'root etcdha'`)
 	for _, n := range []*node{r.cp1, r.cp2} {
-		n.eventually("systemctl is-active etcdha && " + readiness)
+		n.eventually("systemctl is-active etcdha && " + agentReadiness)
 		n.must(`test -z "$(find /var/lib/etcdha -type f -perm /066)"`)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 const (
@@ -63,9 +64,6 @@ func (c copies) checkOutside(manifests ...string) error {
 // accessError wraps an error about an unusable copies directory and adds a hint.
 func (c copies) accessError(err error) error {
 	err = fmt.Errorf("cannot use %s for copies of the apiserver's file: %w", c.dir, err)
-	if c.dir == legacyCopies {
-		return fail.WithHint(err, "install the agent again, so that it uses %s: docs/apiserver.md#the-agent", DefaultCopies)
-	}
 	return fail.WithHint(err, "run as the owner of that directory, or choose another one with --copies")
 }
 
@@ -95,6 +93,9 @@ func (c copies) prefix() string {
 	return name + "."
 }
 
+// pathOf returns the path of a file in the copies directory.
+func (c copies) pathOf(name string) string { return filepath.Join(c.dir, name) }
+
 // save stores data as a new copy and returns the copy's name. If the newest copy is identical, save returns that name instead.
 func (c copies) save(data []byte, now time.Time) (name string, err error) {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
@@ -122,7 +123,7 @@ func (c copies) save(data []byte, now time.Time) (name string, err error) {
 			continue
 		}
 
-		err := writeDurably(filepath.Join(c.dir, name), data, (*atomicfile.File).CommitNew)
+		err := writeDurably(c.pathOf(name), data, (*atomicfile.File).CommitNew)
 		switch {
 		case err == nil:
 			return name, nil
@@ -153,14 +154,6 @@ func (c copies) list() ([]string, error) {
 		return nil, fmt.Errorf("list copies: %w", err)
 	}
 
-	if c.dir == legacyCopies {
-		entries = nil
-	}
-	return c.namesIn(append(entries, c.listLegacy()...)), nil
-}
-
-// namesIn returns the names of the copies among the entries, newest first.
-func (c copies) namesIn(entries []fs.DirEntry) []string {
 	var names []string
 	for _, e := range entries {
 		at, ok := strings.CutPrefix(e.Name(), c.prefix())
@@ -171,13 +164,13 @@ func (c copies) namesIn(entries []fs.DirEntry) []string {
 
 	slices.Sort(names)
 	slices.Reverse(names)
-	return slices.Compact(names)
+	return names, nil
 }
 
 func (c copies) read(name string) ([]byte, error) {
-	data, err := c.readFile(name)
+	data, err := textfile.Read(c.pathOf(name))
 	if err != nil {
-		return nil, c.withUntrustedHint(fmt.Errorf("read copy: %w", err))
+		return nil, fmt.Errorf("read copy: %w", err)
 	}
 	return data, nil
 }
@@ -191,9 +184,21 @@ func (c copies) prune() error {
 
 	var errs []error
 	for _, name := range names[keptCopies:] {
-		errs = append(errs, c.remove(name))
+		errs = append(errs, c.remove(c.pathOf(name)))
 	}
 	return errors.Join(errs...)
+}
+
+// remove durably deletes a file in the copies directory, if the file exists.
+func (c copies) remove(path string) error {
+	err := os.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(c.dir)
 }
 
 // sum returns the SHA-256 of data in hexadecimal.

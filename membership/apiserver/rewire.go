@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -191,13 +190,10 @@ func (s *Site) Unfinished(f *etcdservers.File) *Rewiring {
 	}
 
 	// The change is still running if another process holds the local lock.
-	isRunning := false
-	for _, dir := range []string{c.Copies, legacyCopies} {
-		lock, err := filelock.Share(filepath.Join(dir, filepath.Base(c.copies.lockPath())))
-		isRunning = isRunning || errors.Is(err, unix.EWOULDBLOCK)
-		if err == nil {
-			defer lock.Close()
-		}
+	lock, err := filelock.Share(c.copies.lockPath())
+	isRunning := errors.Is(err, unix.EWOULDBLOCK)
+	if err == nil {
+		defer lock.Close()
 	}
 
 	r, left, _ := c.copies.readRecord() // read again, because the change may have finished meanwhile
@@ -258,9 +254,9 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 		}
 	}
 
-	err = fail.Usagef("cannot find the previous server list: directory %s has no copy of %s whose server list differs from the current one",
+	return nil, fail.Usagef(
+		"cannot find the previous server list: directory %s has no copy of %s whose server list differs from the current one",
 		c.Copies, f.Path)
-	return nil, c.copies.withUntrustedHint(err)
 }
 
 // Resume finishes an interrupted Rewire, and may modify the file in doing so. The new list is kept if the apiserver

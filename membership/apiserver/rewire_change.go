@@ -75,10 +75,7 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	if f.Form == etcdservers.StaticPod {
 		err = c.copies.checkOutside(filepath.Dir(f.Path), filepath.Dir(path))
 	}
-	if err != nil {
-		return c, err
-	}
-	return c, c.copies.checkLegacyOwner()
+	return c, err
 }
 
 // checkUnchanged returns an error if the file has changed since it was approved.

@@ -101,8 +101,6 @@ func (c *rewrite) takeLocalLock(ctx context.Context) (lockFile *os.File, owner s
 // ownerName returns the name under which this host holds the lock in etcd. The name combines the hostname with the random
 // ID in the local lock file f. Both parts are needed: two hosts can share a hostname, and cloned virtual machines have the
 // same ID.
-//
-// Earlier releases used the ID alone. A lock with such a name cannot be attributed to a host, so it has to expire.
 func ownerName(hostname string, f *os.File) (string, error) {
 	name, err := readOrCreateID(f)
 	return name + "@" + hostname, err
