@@ -32,19 +32,51 @@ func sound(t *testing.T) *observation {
 	o := &observation{at: now, missing: make(map[part]string)}
 	for i, zone := range []string{"a", "b", "c"} {
 		name, address := fmt.Sprintf("cp-%d", i+1), fmt.Sprintf("192.0.2.%d", i+1)
-		o.nodes = append(o.nodes, node{name: name, addresses: []string{address}, controlPlane: true, tainted: true, ready: true, zone: zone, kubelet: "v1.36.3"})
+		o.nodes = append(o.nodes, node{
+			name:         name,
+			addresses:    []string{address},
+			controlPlane: true,
+			tainted:      true,
+			ready:        true,
+			zone:         zone,
+			kubelet:      "v1.36.3",
+		})
 		o.components = append(o.components,
-			component{name: apiserverName, node: name, version: "v1.36.3", state: Up, encryption: "aescbc", args: []string{"--advertise-address=" + address, "--etcd-servers=https://127.0.0.1:2379", "--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml"}},
+			component{
+				name:       apiserverName,
+				node:       name,
+				version:    "v1.36.3",
+				state:      Up,
+				encryption: "aescbc",
+				args: []string{"--advertise-address=" + address, "--etcd-servers=https://127.0.0.1:2379",
+					"--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml"},
+			},
 			component{name: controllerName, node: name, version: "v1.36.3", state: Up, args: []string{"--leader-elect=true"}},
 			component{name: schedulerName, node: name, version: "v1.36.3", state: Up, args: []string{"--leader-elect=true"}})
-		o.servers = append(o.servers, server{address: address + ":6443", node: name, cert: certificate(365*day, "api.example.com"), keys: keyring{accounts: []string{"k1"}, encryption: "sha256:1"}})
+		o.servers = append(o.servers, server{
+			address: address + ":6443",
+			node:    name,
+			cert:    certificate(365*day, "api.example.com"),
+			keys:    keyring{accounts: []string{"k1"}, encryption: "sha256:1"},
+		})
 		o.clients = append(o.clients, client{name: "kubelet", file: "/etc/kubernetes/kubelet.conf", node: name, server: address + ":6443"})
 	}
 	o.nodes = append(o.nodes, node{name: "worker-1", addresses: []string{"192.0.2.9"}, ready: true, kubelet: "v1.34.1"})
-	o.clients = append(o.clients, client{name: "kubelet", file: "/etc/kubernetes/kubelet.conf", node: "worker-1", server: "api.example.com:6443"},
+	o.clients = append(o.clients, client{
+		name:   "kubelet",
+		file:   "/etc/kubernetes/kubelet.conf",
+		node:   "worker-1",
+		server: "api.example.com:6443",
+	},
 		client{name: yourKubectl, file: "/root/.kube/config", server: "api.example.com:6443"})
 
-	o.endpoint = &endpoint{address: "api.example.com:6443", source: "kubeadm's configuration", resolved: []string{"192.0.2.100"}, dialed: 20, servers: 3}
+	o.endpoint = &endpoint{
+		address:  "api.example.com:6443",
+		source:   "kubeadm's configuration",
+		resolved: []string{"192.0.2.100"},
+		dialed:   20,
+		servers:  3,
+	}
 	o.virtualIPs = map[string][]string{"192.0.2.100": {"cp-1", "cp-2", "cp-3"}}
 	o.schedules = []schedule{{name: "CronJob kube-system/etcd-backup"}}
 	for i := 0; i < 9; i += 3 {
@@ -53,18 +85,36 @@ func sound(t *testing.T) *observation {
 	}
 
 	for _, name := range electedComponents {
-		o.leases = append(o.leases, lease{component: name, holder: "cp-1", renewed: now.Add(-time.Second), created: now.Add(-100 * day), changes: 7, duration: 15 * time.Second})
+		o.leases = append(o.leases, lease{
+			component: name,
+			holder:    "cp-1",
+			renewed:   now.Add(-time.Second),
+			created:   now.Add(-100 * day),
+			changes:   7,
+			duration:  15 * time.Second,
+		})
 	}
 
 	for _, n := range o.nodes[:3] {
-		o.components = append(o.components, component{name: etcdName, node: n.name, version: "3.6.16-0", state: Up, config: []string{}, args: []string{
-			"--feature-gates=InitialCorruptCheck=true", "--listen-client-urls=https://127.0.0.1:2379,https://" + n.addresses[0] + ":2379",
-			"--listen-peer-urls=https://" + n.addresses[0] + ":2380", "--listen-metrics-urls=http://0.0.0.0:2381",
-		}})
+		o.components = append(o.components, component{
+			name:    etcdName,
+			node:    n.name,
+			version: "3.6.16-0",
+			state:   Up,
+			config:  []string{},
+			args: []string{
+				"--feature-gates=InitialCorruptCheck=true", "--listen-client-urls=https://127.0.0.1:2379,https://" + n.addresses[0] + ":2379",
+				"--listen-peer-urls=https://" + n.addresses[0] + ":2380", "--listen-metrics-urls=http://0.0.0.0:2381",
+			},
+		})
 	}
 	o.watch(t, "m1 leader\nm2\nm3")
 
-	o.disks = []disk{{"m1", 4 * time.Millisecond, 2 * time.Millisecond}, {"m2", 4 * time.Millisecond, 2 * time.Millisecond}, {"m3", 5 * time.Millisecond, 0}}
+	o.disks = []disk{
+		{"m1", 4 * time.Millisecond, 2 * time.Millisecond},
+		{"m2", 4 * time.Millisecond, 2 * time.Millisecond},
+		{"m3", 5 * time.Millisecond, 0},
+	}
 	o.stores = []store{bucket(status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Rehearsed})}
 	o.stores[0].lastDryRun = status.Record{Passed: true, Finished: now.Add(-9 * day)}
 	o.stores[0].decryption = &decryption{recipients: []string{"SHA256:1"}, decrypted: true}
@@ -116,7 +166,12 @@ func (o *observation) watch(t *testing.T, cluster string) {
 			m.Status.Flags = append(m.Status.Flags, "--initial-cluster-state=existing")
 		}
 		for _, u := range m.ClientURLs {
-			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u, cert: memberCertificate(365*day, etcdclient.Hosts(u)[0], "127.0.0.1"), refused: true})
+			o.etcdPorts = append(o.etcdPorts, port{
+				member:  m.Label(),
+				url:     u,
+				cert:    memberCertificate(365*day, etcdclient.Hosts(u)[0], "127.0.0.1"),
+				refused: true,
+			})
 		}
 	}
 }
@@ -189,14 +244,17 @@ var troubles = []trouble{
 		o.endpoint = nil
 		o.clients[3].server, o.clients[4].server = "192.0.2.1:6443", "192.0.2.1:6443"
 	}},
-	{"systemd runs the apiservers on hosts that are no nodes, and every kubeconfig has the address of one", func(_ *testing.T, o *observation) {
-		o.nodes, o.components, o.clients = o.nodes[3:], nil, o.clients[3:]
-		for i := range o.servers {
-			o.servers[i].node = ""
-		}
-		o.clients[0].server, o.clients[1].server = "192.0.2.1:6443", "192.0.2.1:6443"
-		o.endpoint = o.findSharedAddress()
-	}},
+	{
+		"systemd runs the apiservers on hosts that are no nodes, and every kubeconfig has the address of one",
+		func(_ *testing.T, o *observation) {
+			o.nodes, o.components, o.clients = o.nodes[3:], nil, o.clients[3:]
+			for i := range o.servers {
+				o.servers[i].node = ""
+			}
+			o.clients[0].server, o.clients[1].server = "192.0.2.1:6443", "192.0.2.1:6443"
+			o.endpoint = o.findSharedAddress()
+		},
+	},
 	{"a scheduler uses the apiserver of another node", func(_ *testing.T, o *observation) {
 		o.clients = append(o.clients, client{name: schedulerName, file: "/etc/kubernetes/scheduler.conf", node: "cp-1", server: "192.0.2.1:6443"},
 			client{name: schedulerName, file: "/etc/kubernetes/scheduler.conf", node: "cp-2", server: "192.0.2.1:6443"})
@@ -219,7 +277,13 @@ var troubles = []trouble{
 		o.endpoint.resolved, o.endpoint.servers = []string{"192.0.2.1"}, 1
 	}},
 	{"kubeadm gave the address of the first node to all clients", func(_ *testing.T, o *observation) {
-		o.endpoint = &endpoint{address: "192.0.2.1:6443", source: "kubeadm's configuration", resolved: []string{"192.0.2.1"}, dialed: 20, servers: 1}
+		o.endpoint = &endpoint{
+			address:  "192.0.2.1:6443",
+			source:   "kubeadm's configuration",
+			resolved: []string{"192.0.2.1"},
+			dialed:   20,
+			servers:  1,
+		}
 		o.clients[3].server = o.endpoint.address
 	}},
 	{"a virtual address", func(_ *testing.T, o *observation) { o.endpoint.servers = 1 }},
@@ -232,7 +296,12 @@ var troubles = []trouble{
 		o.components[0].credentials[0].cert = certificate(5*day, "")
 		o.clients[1].credential = credential{"/var/lib/kubelet/pki/kubelet-client-current.pem", certificate(-day, "")}
 		o.clients[4].credential = credential{"/root/.kube/config", certificate(6*day, "")}
-		o.clients = append(o.clients, client{name: schedulerName, node: "cp-3", server: "192.0.2.3:6443", credential: credential{"/etc/kubernetes/scheduler.conf", certificate(20*day, "")}})
+		o.clients = append(o.clients, client{
+			name:       schedulerName,
+			node:       "cp-3",
+			server:     "192.0.2.3:6443",
+			credential: credential{"/etc/kubernetes/scheduler.conf", certificate(20*day, "")},
+		})
 	}},
 	{"the load balancer is down", func(_ *testing.T, o *observation) {
 		o.endpoint.servers, o.endpoint.unhealthy, o.endpoint.err = 0, 20, errors.New("connection refused")
@@ -245,7 +314,9 @@ var troubles = []trouble{
 	{"leaders that give up late, and early", func(_ *testing.T, o *observation) {
 		for i := 1; i < 9; i += 3 {
 			o.components[i].args = []string{"--leader-elect-renew-deadline=14s"}
-			o.components[i+1].args = []string{"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=1500ms", "--leader-elect-retry-period=1s"}
+			o.components[i+1].args = []string{
+				"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=1500ms", "--leader-elect-retry-period=1s",
+			}
 		}
 	}},
 	{"standby schedulers cannot start", func(_ *testing.T, o *observation) {
@@ -291,7 +362,8 @@ var troubles = []trouble{
 		o.endpoint.servers = 2
 		for i := range o.nodes { // the members have the old addresses
 			o.nodes[i].addresses = []string{fmt.Sprintf("198.51.100.%d", i+1)}
-			o.components[3*i].args = append(o.components[3*i].args, "--etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379,https://192.0.2.3:2379")
+			o.components[3*i].args = append(o.components[3*i].args,
+				"--etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379,https://192.0.2.3:2379")
 		}
 	}},
 	{"systemd runs the components, and one host is known", func(_ *testing.T, o *observation) {
@@ -350,7 +422,8 @@ var troubles = []trouble{
 		o.components[0].encryption, o.components[3].encryption, o.components[6].encryption = "", "", ""
 	}},
 	{"a configuration that encrypts no Secrets, and one that cannot be read", func(_ *testing.T, o *observation) {
-		o.components[0].encryption, o.components[3].encryption = newEncryption([]byte("resources: [{resources: [configmaps], providers: [{aescbc: {}}]}]")), ""
+		o.components[0].encryption = newEncryption([]byte("resources: [{resources: [configmaps], providers: [{aescbc: {}}]}]"))
+		o.components[3].encryption = ""
 	}},
 	{"an endpoint of another cluster was given", func(_ *testing.T, o *observation) {
 		o.etcd.Foreign = []membership.Foreign{{Endpoint: "https://198.51.100.7:2379", ClusterID: 0x84b5}}
@@ -370,25 +443,33 @@ var troubles = []trouble{
 	}},
 	{"an apiserver cannot become ready, because it has another encryption key", func(_ *testing.T, o *observation) {
 		o.unlisted, o.servers, o.endpoint.servers = o.servers[2:], o.servers[:2], 2
-		o.unlisted[0].err, o.unlisted[0].keys.encryption, o.unlisted[0].keys.unreadable = errors.New("not ready: informer-sync failed"), "sha256:2", []string{"secrets"}
+		o.unlisted[0].err = errors.New("not ready: informer-sync failed")
+		o.unlisted[0].keys.encryption = "sha256:2"
+		o.unlisted[0].keys.unreadable = []string{"secrets"}
 	}},
-	{"one of two apiservers has other keys, and a version that does not tell its encryption configuration", func(_ *testing.T, o *observation) {
-		o.servers = o.servers[:2]
-		o.servers[0].keys, o.servers[0].version = keyring{accounts: []string{"k1"}, unreadable: []string{"secrets"}}, "v1.33.1"
-	}},
+	{
+		"one of two apiservers has other keys, and a version that does not tell its encryption configuration",
+		func(_ *testing.T, o *observation) {
+			o.servers = o.servers[:2]
+			o.servers[0].keys, o.servers[0].version = keyring{accounts: []string{"k1"}, unreadable: []string{"secrets"}}, "v1.33.1"
+		},
+	},
 	{"the keys are being replaced", func(_ *testing.T, o *observation) {
 		o.servers[2].keys = keyring{accounts: []string{"k1", "k2"}, encryption: "sha256:2"}
 	}},
 	{"an apiserver does not tell its keys", func(_ *testing.T, o *observation) {
 		o.servers[2].keys = keyring{accountsErr: errNotAsked, encryptionErr: errors.New("read /metrics with admin.conf: 403 Forbidden")}
 	}},
-	{"the CA of etcd ends in ten days, that of Kubernetes was replaced, and a server sends one that ends this year", func(_ *testing.T, o *observation) {
-		for i := 0; i < 9; i += 3 {
-			o.components[i].authorities = []credential{authority("etcd-ca", 10*day), authority("kubernetes", -day), authority("kubernetes", 3650*day)}
-		}
-		o.servers[0].issuers = []*x509.Certificate{authority("intermediate", 100*day).cert}
-		o.servers[1].err = errors.New("connection refused") // for another reason
-	}},
+	{"the CA of etcd ends in ten days, that of Kubernetes was replaced, and a server sends one that ends this year",
+		func(_ *testing.T, o *observation) {
+			for i := 0; i < 9; i += 3 {
+				o.components[i].authorities = []credential{
+					authority("etcd-ca", 10*day), authority("kubernetes", -day), authority("kubernetes", 3650*day),
+				}
+			}
+			o.servers[0].issuers = []*x509.Certificate{authority("intermediate", 100*day).cert}
+			o.servers[1].err = errors.New("connection refused") // for another reason
+		}},
 	{"a CA has expired, and only its kubeconfig is known", func(_ *testing.T, o *observation) {
 		for i := range o.components {
 			o.components[i].authorities = nil
@@ -418,7 +499,9 @@ var troubles = []trouble{
 	{"four voters", func(t *testing.T, o *observation) { o.watch(t, "m1 leader\nm2\nm3\nm4") }},
 	{"four voters, and one is down", func(t *testing.T, o *observation) { o.watch(t, "m1 leader\nm2\nm3\nm4 stopped") }},
 	{"the client port of a member speaks only gRPC", func(_ *testing.T, o *observation) { o.etcdPorts[0].refused = false }},
-	{"no apiserver is listed, and nodes have no labels", func(_ *testing.T, o *observation) { o.nodes, o.servers, o.components = o.nodes[3:], nil, nil }},
+	{"no apiserver is listed, and nodes have no labels", func(_ *testing.T, o *observation) {
+		o.nodes, o.servers, o.components = o.nodes[3:], nil, nil
+	}},
 	{"etcd is full", func(t *testing.T, o *observation) {
 		o.watch(t, "m1 leader\nm2\nm3")
 		o.etcd.Alarms = []membership.Alarm{{MemberID: o.etcd.Members[0].ID, Type: membership.NoSpace}}
@@ -447,9 +530,12 @@ var troubles = []trouble{
 		o.inDatabase = database{at: now.Add(-time.Hour), uncompactedFor: 5 * day}
 	}},
 	{"a member of etcd has the default quota", func(t *testing.T, o *observation) { o.watch(t, "m1 leader quota=8GiB\nm2 quota=8GiB\nm3") }},
-	{"two members of etcd are configured by their environment", func(t *testing.T, o *observation) { o.watch(t, "m1 leader\nm2 configured\nm3 configured") }},
+	{"two members of etcd are configured by their environment", func(t *testing.T, o *observation) {
+		o.watch(t, "m1 leader\nm2 configured\nm3 configured")
+	}},
 	{"kubeadm has started two members of etcd", func(_ *testing.T, o *observation) {
-		o.etcd.Members[0].Status.Flags, o.etcd.Members[1].Status.Flags = []string{"--name=m1"}, []string{"--name=m2", "--initial-cluster-state=new"}
+		o.etcd.Members[0].Status.Flags = []string{"--name=m1"}
+		o.etcd.Members[1].Status.Flags = []string{"--name=m2", "--initial-cluster-state=new"}
 	}},
 	{"two members of etcd were started by kubeadm join", func(_ *testing.T, o *observation) {
 		const others = "--initial-cluster=m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380"
@@ -491,28 +577,57 @@ var troubles = []trouble{
 		o.etcdPorts[0].plain, o.etcdPorts[1].open = true, true
 		o.components[9].args = []string{"--listen-client-urls=http://0.0.0.0:2379", "--listen-peer-urls=https://192.0.2.1:2380"}
 		o.etcdPorts[1].cert = memberCertificate(20*day, "192.0.2.2", "127.0.0.1")
-		o.etcdPorts = append(o.etcdPorts, port{member: "m2", url: "https://192.0.2.2:2380", peer: true, cert: memberCertificate(5*day, "192.0.2.2"), refused: true})
+		o.etcdPorts = append(o.etcdPorts, port{
+			member:  "m2",
+			url:     "https://192.0.2.2:2380",
+			peer:    true,
+			cert:    memberCertificate(5*day, "192.0.2.2"),
+			refused: true,
+		})
 		o.etcdPorts[2].cert = nil
 	}},
-	{"a member listens without TLS at an address that it does not advertise, and another one only on its own host", func(_ *testing.T, o *observation) {
-		o.components[9].args = []string{"-listen-client-urls", "https://192.0.2.1:2379,http://0.0.0.0:12379", "-listen-peer-urls=https://192.0.2.1:2380"}
-		o.components[10].args, o.etcdPorts[1].cert = nil, nil
-	}},
+	{"a member listens without TLS at an address that it does not advertise, and another one only on its own host",
+		func(_ *testing.T, o *observation) {
+			o.components[9].args = []string{
+				"-listen-client-urls", "https://192.0.2.1:2379,http://0.0.0.0:12379", "-listen-peer-urls=https://192.0.2.1:2380",
+			}
+			o.components[10].args, o.etcdPorts[1].cert = nil, nil
+		}},
 	{"certificates of etcd lack names", func(_ *testing.T, o *observation) {
 		o.etcdPorts[1].cert = memberCertificate(365*day, "192.0.2.2")
-		o.etcdPorts = append(o.etcdPorts, port{member: "m3", url: "https://192.0.2.3:2380", peer: true, cert: memberCertificate(365*day, "192.0.2.7"), refused: true})
+		o.etcdPorts = append(o.etcdPorts, port{
+			member:  "m3",
+			url:     "https://192.0.2.3:2380",
+			peer:    true,
+			cert:    memberCertificate(365*day, "192.0.2.7"),
+			refused: true,
+		})
 	}},
 	{"an apiserver knows one external member", func(_ *testing.T, o *observation) {
-		o.components[0].args = []string{"--etcd-servers=https://192.0.2.2:2379", "--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml"}
+		o.components[0].args = []string{
+			"--etcd-servers=https://192.0.2.2:2379", "--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml",
+		}
 	}},
 	{"an apiserver knows three of five external members, and another one only removed ones", func(t *testing.T, o *observation) {
 		o.watch(t, "m1 leader\nm2\nm3\nm4\nm5")
-		o.components[0].args = []string{"--etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379,https://192.0.2.3:2379", "--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml"}
-		o.components[3].args = []string{"--etcd-servers=https://192.0.2.7:2379,https://192.0.2.8:2379", "--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml"}
+		o.components[0].args = []string{
+			"--etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379,https://192.0.2.3:2379",
+			"--etcd-cafile=/ca.crt",
+			"--encryption-provider-config=/enc.yaml",
+		}
+		o.components[3].args = []string{
+			"--etcd-servers=https://192.0.2.7:2379,https://192.0.2.8:2379",
+			"--etcd-cafile=/ca.crt",
+			"--encryption-provider-config=/enc.yaml",
+		}
 		o.servers[1].err = errors.New("500 Internal Server Error")
 	}},
 	{"an apiserver knows etcd by names", func(_ *testing.T, o *observation) {
-		o.components[0].args = []string{"--etcd-servers=https://m1.example.com:2379,https://m2.example.com:2379", "--etcd-cafile=/ca.crt", "--encryption-provider-config=/enc.yaml"}
+		o.components[0].args = []string{
+			"--etcd-servers=https://m1.example.com:2379,https://m2.example.com:2379",
+			"--etcd-cafile=/ca.crt",
+			"--encryption-provider-config=/enc.yaml",
+		}
 	}},
 	{"the ports of etcd cannot be reached", func(_ *testing.T, o *observation) {
 		for i := range o.etcdPorts {
@@ -525,13 +640,21 @@ var troubles = []trouble{
 		}
 	}},
 	{"an old backup in a directory, never proven", func(_ *testing.T, o *observation) {
-		o.stores[0] = store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b1", Started: now.Add(-5 * day), Rung: status.Listed}}}, directory: true}
+		o.stores[0] = store{
+			Store: status.Store{
+				URL:     "/var/backups",
+				Read:    now,
+				Backups: []status.Backup{{ID: "b1", Started: now.Add(-5 * day), Rung: status.Listed}},
+			},
+			directory: true,
+		}
 	}},
 	{"the directory with the backups is mounted from another host", func(_ *testing.T, o *observation) {
 		o.thisHost.name, o.stores[0].directory, o.stores[0].mounted = "cp-1", true, true
 	}},
 	{"an unencrypted backup in a bucket, and an old one that was proven", func(_ *testing.T, o *observation) {
-		o.stores[0] = bucket(status.Backup{ID: "b1", Started: now.Add(-40 * day), Rung: status.Rehearsed}, status.Backup{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Listed})
+		o.stores[0] = bucket(status.Backup{ID: "b1", Started: now.Add(-40 * day), Rung: status.Rehearsed},
+			status.Backup{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Listed})
 	}},
 	{"nobody has decrypted a backup", func(_ *testing.T, o *observation) { o.stores[0].decryption.decrypted = false }},
 	{"the newest backup is encrypted to a key that was lost", func(_ *testing.T, o *observation) {
@@ -539,15 +662,18 @@ var troubles = []trouble{
 		o.stores[0].Backups[0].Rung = status.Listed
 	}},
 	{"the daemon prunes what it saves", func(_ *testing.T, o *observation) { o.stores[0].lock, o.stores[0].pruner = "", "cp-1" }},
-	{"one node, whose backups go on in a directory with its keys, and uploads to the bucket ended long ago", func(t *testing.T, o *observation) {
-		o.nodes, o.servers, o.components, o.clients = o.nodes[:1], o.servers[:1], o.components[:3], o.clients[:1]
-		o.watch(t, "m1 leader")
-		o.thisHost.name = "cp-1"
-		o.stores[0].Backups[0].Started, o.stores[0].hasKeys = now.Add(-200*day), false
-		o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now,
-			Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}},
-			directory: true, hasKeys: true})
-	}},
+	{
+		"one node, whose backups go on in a directory with its keys, and uploads to the bucket ended long ago",
+		func(t *testing.T, o *observation) {
+			o.nodes, o.servers, o.components, o.clients = o.nodes[:1], o.servers[:1], o.components[:3], o.clients[:1]
+			o.watch(t, "m1 leader")
+			o.thisHost.name = "cp-1"
+			o.stores[0].Backups[0].Started, o.stores[0].hasKeys = now.Add(-200*day), false
+			o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now,
+				Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}},
+				directory: true, hasKeys: true})
+		},
+	},
 	{"the kept files lack a key of Secrets", func(_ *testing.T, o *observation) {
 		o.stores[0].Backups[0].Encryption = status.Stage{Verdict: "not-comparable", Detail: "the kept files lack a key", LacksKeys: true}
 	}},
@@ -558,26 +684,39 @@ var troubles = []trouble{
 		o.stores[0].hasKeys = false
 		const pki = "/etc/kubernetes/pki/"
 		for i := 0; i < 9; i += 3 {
-			o.components[i].args = append(o.components[i].args, "--client-ca-file="+pki+"ca.crt", "--service-account-key-file="+pki+"old.pub", "--service-account-key-file="+pki+"sa.pub")
+			o.components[i].args = append(o.components[i].args, "--client-ca-file="+pki+"ca.crt",
+				"--service-account-key-file="+pki+"old.pub", "--service-account-key-file="+pki+"sa.pub")
 			o.components[i+1].args = append(o.components[i+1].args, "--root-ca-file="+pki+"ca.crt", "--cluster-signing-key-file", pki+"ca.key")
 		}
 	}},
 	{"the CronJob with the backups is suspended, and the daemon has stopped", func(_ *testing.T, o *observation) {
-		o.schedules = []schedule{newSchedule(&batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: "ops", Name: "etcd-backup"}, Spec: batchv1.CronJobSpec{Suspend: new(true)}})}
+		o.schedules = []schedule{newSchedule(&batchv1.CronJob{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "ops", Name: "etcd-backup"},
+			Spec:       batchv1.CronJobSpec{Suspend: new(true)},
+		})}
 		o.stores[0].lastSave = status.Record{Instance: "cp-1", Slot: now.Add(-9 * day)}
 	}},
 	{"the daemon takes the backups", func(_ *testing.T, o *observation) {
 		o.schedules, o.stores[0].lastSave = nil, status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}
 	}},
 	{"the daemon takes backups each week, and proves them each month", func(_ *testing.T, o *observation) {
-		o.expected = map[jobname.Name]time.Time{jobname.Snapshot: now.Add(-13 * day), jobname.Verify: now.Add(-59 * day), jobname.Rehearse: now.Add(-59 * day)}
+		o.expected = map[jobname.Name]time.Time{
+			jobname.Snapshot: now.Add(-13 * day),
+			jobname.Verify:   now.Add(-59 * day),
+			jobname.Rehearse: now.Add(-59 * day),
+		}
 		o.schedules, o.stores[0].lastSave = nil, status.Record{Instance: "cp-1", Slot: now.Add(-6 * day)}
 		o.stores[0].Backups = []status.Backup{
-			{ID: "b1", Started: now.Add(-48 * day), Rung: status.Rehearsed, Verified: now.Add(-45 * day), Rehearsed: now.Add(-45 * day)}, {ID: "b2", Started: now.Add(-6 * day), Rung: status.Listed},
+			{ID: "b1", Started: now.Add(-48 * day), Rung: status.Rehearsed, Verified: now.Add(-45 * day), Rehearsed: now.Add(-45 * day)},
+			{ID: "b2", Started: now.Add(-6 * day), Rung: status.Listed},
 		}
 	}},
 	{"the daemon should have taken and proven backups each hour", func(_ *testing.T, o *observation) {
-		o.expected = map[jobname.Name]time.Time{jobname.Snapshot: now.Add(-time.Hour), jobname.Verify: now.Add(-time.Hour), jobname.Rehearse: now.Add(-time.Hour)}
+		o.expected = map[jobname.Name]time.Time{
+			jobname.Snapshot: now.Add(-time.Hour),
+			jobname.Verify:   now.Add(-time.Hour),
+			jobname.Rehearse: now.Add(-time.Hour),
+		}
 		o.schedules, o.stores[0].lastSave = nil, status.Record{Instance: "cp-1", Slot: now.Add(-2 * time.Hour)}
 		o.stores[0].Backups[0].Verified, o.stores[0].Backups[0].Rehearsed = now.Add(-80*time.Minute), now.Add(-90*time.Minute)
 	}},

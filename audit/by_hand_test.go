@@ -21,11 +21,13 @@ const unitProcesses = `
 // controller-1, whose apiserver does not know the third member. Its scheduler and kubectl use only the second apiserver.
 func byHand(t *testing.T, o *observation) {
 	root := t.TempDir()
-	const kubeconfig = "clusters: [{name: c, cluster: {server: 'https://%s:6443'}}]\ncontexts: [{name: c, context: {cluster: c}}]\ncurrent-context: c\n"
+	const kubeconfig = "clusters: [{name: c, cluster: {server: 'https://%s:6443'}}]\n" +
+		"contexts: [{name: c, context: {cluster: c}}]\ncurrent-context: c\n"
 	write(t, root, map[string]string{
 		"var/lib/kubernetes/components.kubeconfig": fmt.Sprintf(kubeconfig, "127.0.0.1"),
 		"var/lib/kubernetes/scheduler.kubeconfig":  fmt.Sprintf(kubeconfig, "192.0.2.2"),
-		"var/lib/kubernetes/scheduler.yaml": "kind: KubeSchedulerConfiguration\nclientConnection:\n  kubeconfig: /var/lib/kubernetes/scheduler.kubeconfig\n" +
+		"var/lib/kubernetes/scheduler.yaml": "kind: KubeSchedulerConfiguration\nclientConnection:\n" +
+			"  kubeconfig: /var/lib/kubernetes/scheduler.kubeconfig\n" +
 			"leaderElection:\n  leaderElect: true\n",
 	})
 

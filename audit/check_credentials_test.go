@@ -29,8 +29,11 @@ func TestClientCertificates(t *testing.T) {
 
 	var processes []process
 	for _, args := range [][]string{
-		{"kube-apiserver", "--etcd-certfile=/pki/etcd.crt", "--kubelet-client-certificate=/certificate.pem", "--proxy-client-cert-file=/missing.crt"},
-		{"kube-scheduler", "--kubeconfig=/named.conf"}, {"kube-controller-manager", "--kubeconfig=/inside.conf"}, {"kubelet", "--kubeconfig=/password.conf"},
+		{"kube-apiserver", "--etcd-certfile=/pki/etcd.crt", "--kubelet-client-certificate=/certificate.pem",
+			"--proxy-client-cert-file=/missing.crt"},
+		{"kube-scheduler", "--kubeconfig=/named.conf"},
+		{"kube-controller-manager", "--kubeconfig=/inside.conf"},
+		{"kubelet", "--kubeconfig=/password.conf"},
 	} {
 		processes = append(processes, process{args: args, root: root})
 	}
@@ -51,7 +54,8 @@ func TestClientCertificates(t *testing.T) {
 	for _, c := range o.clients {
 		add(c.name, c.credential)
 	}
-	if want := []string{"kube-apiserver /pki/etcd.crt", "kube-scheduler /pki/etcd.crt", "kube-controller-manager /inside.conf", "kubelet "}; !slices.Equal(found, want) {
+	want := []string{"kube-apiserver /pki/etcd.crt", "kube-scheduler /pki/etcd.crt", "kube-controller-manager /inside.conf", "kubelet "}
+	if !slices.Equal(found, want) {
 		t.Errorf("got %q, expected %q", found, want)
 	}
 }

@@ -52,7 +52,8 @@ func TestEtcdWithoutRights(t *testing.T) {
 		members := membership.Connect(as, time.Now)
 		defer members.Close()
 		seen := &observation{at: time.Now(), missing: make(map[part]string)}
-		if err := seen.observeEtcd(t.Context(), Options{Etcd: members, Endpoints: as.Endpoints, Timeout: time.Minute, Now: time.Now}); err != nil {
+		err := seen.observeEtcd(t.Context(), Options{Etcd: members, Endpoints: as.Endpoints, Timeout: time.Minute, Now: time.Now})
+		if err != nil {
 			t.Fatal(err)
 		}
 		var all []string

@@ -20,8 +20,9 @@ func TestSettingsInFiles(t *testing.T) {
 	root := t.TempDir()
 	for name, text := range map[string]string{
 		"scheduler.yaml": "kind: KubeSchedulerConfiguration\nleaderElection:\n  leaseDuration: 40s\n  retryPeriod: 5s\n",
-		"enc.yaml":       "resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: [{name: a, secret: c2VjcmV0}]}\n  - identity: {}\n",
-		"broken.yaml":    "resources: {",
+		"enc.yaml": "resources:\n- resources: [secrets]\n  providers:\n" +
+			"  - secretbox: {keys: [{name: a, secret: c2VjcmV0}]}\n  - identity: {}\n",
+		"broken.yaml": "resources: {",
 	} {
 		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -110,11 +111,15 @@ func TestServerVersion(t *testing.T) {
 // A laptop that audits production may run another cluster, as with kind. Its processes are not those of production.
 func TestProcessesOfAnotherCluster(t *testing.T) {
 	root := t.TempDir()
-	kubeconfig := "clusters: [{name: c, cluster: {server: 'https://127.0.0.1:6443'}}]\ncontexts: [{name: c, context: {cluster: c}}]\ncurrent-context: c\n"
+	kubeconfig := "clusters: [{name: c, cluster: {server: 'https://127.0.0.1:6443'}}]\n" +
+		"contexts: [{name: c, context: {cluster: c}}]\ncurrent-context: c\n"
 	if err := os.WriteFile(filepath.Join(root, "scheduler.conf"), []byte(kubeconfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	processes := []process{{args: []string{"/usr/bin/kube-scheduler", "--kubeconfig=/scheduler.conf"}, root: root}, {args: []string{"etcd"}, root: root}}
+	processes := []process{
+		{args: []string{"/usr/bin/kube-scheduler", "--kubeconfig=/scheduler.conf"}, root: root},
+		{args: []string{"etcd"}, root: root},
+	}
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
 
 	for _, c := range []struct {

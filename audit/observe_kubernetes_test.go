@@ -26,7 +26,12 @@ func TestLoginHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		login := make(hangingLogin)
 		defer close(login)
-		api := &kube{server: &url.URL{Scheme: "https", Host: "192.0.2.1:6443"}, file: "admin.conf", http: &http.Client{Transport: login}, log: slog.New(slog.DiscardHandler)}
+		api := &kube{
+			server: &url.URL{Scheme: "https", Host: "192.0.2.1:6443"},
+			file:   "admin.conf",
+			http:   &http.Client{Transport: login},
+			log:    slog.New(slog.DiscardHandler),
+		}
 		err := api.read(t.Context(), new(corev1.NodeList), "/api/v1/nodes", nil)
 		if _, silent := errors.AsType[*unavailableError](err); silent || !errors.Is(err, timer.ErrAbandoned) {
 			t.Errorf("got %v", err)

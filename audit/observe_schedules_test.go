@@ -19,10 +19,12 @@ import (
 func TestCronJobs(t *testing.T) {
 	c := newCluster(t)
 	job := func(name, command, spec string) string {
-		return `{"metadata":{"namespace":"ops","name":"` + name + `"},"spec":{` + spec + `"jobTemplate":{"spec":{"template":{"spec":{"containers":[{"command":["sh","-c"],"args":["` + command + `"]}]}}}}}}`
+		return `{"metadata":{"namespace":"ops","name":"` + name + `"},"spec":{` + spec +
+			`"jobTemplate":{"spec":{"template":{"spec":{"containers":[{"command":["sh","-c"],"args":["` + command + `"]}]}}}}}}`
 	}
 	c.objects["/apis/batch/v1/cronjobs"] = `{"items":[` + job("nightly", "etcdctl --endpoints=$E snapshot save /backup/db", "") + `,` +
-		job("etcdha-production-snapshot", "etcdha daemon --once=snapshot", `"suspend":true,`) + `,` + job("etcdha-production-verify", "etcdha daemon --once=verify", "") + `,` +
+		job("etcdha-production-snapshot", "etcdha daemon --once=snapshot",
+			`"suspend":true,`) + `,` + job("etcdha-production-verify", "etcdha daemon --once=verify", "") + `,` +
 		job("etcd-backup", "/run.sh", "") + `,` + job("etcd-backup-cleanup", "/run.sh", "") + `,` + job("db-backup", "pg_dump", "") + `]}`
 
 	seen := &observation{missing: make(map[part]string)}
@@ -34,7 +36,8 @@ func TestCronJobs(t *testing.T) {
 	for _, s := range seen.schedules {
 		got = append(got, s.name+" "+s.paused)
 	}
-	if want := []string{"CronJob ops/nightly ", "CronJob ops/etcdha-production-snapshot it is suspended", "CronJob ops/etcd-backup "}; !slices.Equal(got, want) {
+	want := []string{"CronJob ops/nightly ", "CronJob ops/etcdha-production-snapshot it is suspended", "CronJob ops/etcd-backup "}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, expected %q", got, want)
 	}
 }
@@ -72,8 +75,9 @@ func TestDaemonSetWithoutPods(t *testing.T) {
 func TestSchedulesOfAHost(t *testing.T) {
 	root := t.TempDir()
 	write(t, root, map[string]string{
-		"etc/cron.d/backups":                         "# hourly\n7 * * * * root ETCDCTL_API=3 etcdctl snapshot save /var/backups/etcd.db\n",
-		"etc/crontab":                                "#7 * * * * root etcdctl snapshot save /var/backups/etcd.db\n5 5 * * * root find /srv/etcd-backup -mtime +9 -delete\n",
+		"etc/cron.d/backups": "# hourly\n7 * * * * root ETCDCTL_API=3 etcdctl snapshot save /var/backups/etcd.db\n",
+		"etc/crontab": "#7 * * * * root etcdctl snapshot save /var/backups/etcd.db\n" +
+			"5 5 * * * root find /srv/etcd-backup -mtime +9 -delete\n",
 		"usr/lib/systemd/system/save.timer":          "[Timer]\nOnCalendar=hourly\nUnit=etcd.service\n",
 		"usr/lib/systemd/system/etcd.service":        "[Service]\nExecStart=/usr/bin/etcdha snapshot save --store /var/backups\n",
 		"usr/lib/systemd/system/etcd-backup.timer":   "[Timer]\nOnCalendar=hourly\n",
@@ -131,8 +135,9 @@ func TestTimersFollowTheRulesOfSystemd(t *testing.T) {
 func TestVirtualIPs(t *testing.T) {
 	root := t.TempDir()
 	write(t, root, map[string]string{
-		"etc/keepalived/keepalived.conf": "vrrp_instance VI_1 {\n  interface eth0\n  virtual_ipaddress {\n    192.0.2.100/24 dev eth0\n    2001:db8::64\n  }\n}\n",
-		"etc/other.conf":                 "virtual_ipaddress { 192.0.2.101 }\n",
+		"etc/keepalived/keepalived.conf": "vrrp_instance VI_1 {\n  interface eth0\n" +
+			"  virtual_ipaddress {\n    192.0.2.100/24 dev eth0\n    2001:db8::64\n  }\n}\n",
+		"etc/other.conf": "virtual_ipaddress { 192.0.2.101 }\n",
 	})
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
 
@@ -150,7 +155,9 @@ func TestVirtualIPs(t *testing.T) {
 	}
 
 	c := newCluster(t)
-	c.objects["/api/v1/pods"] = `{"items":[{"metadata":{"namespace":"kube-system"},"spec":{"containers":[{"image":"ghcr.io/kube-vip/kube-vip:v1.0.1","args":["manager"],"env":[{"name":"address","value":"2001:db8::100,192.0.2.100"}]}]}}]}`
+	c.objects["/api/v1/pods"] = `{"items":[{"metadata":{"namespace":"kube-system"},` +
+		`"spec":{"containers":[{"image":"ghcr.io/kube-vip/kube-vip:v1.0.1",` +
+		`"args":["manager"],"env":[{"name":"address","value":"2001:db8::100,192.0.2.100"}]}]}}]}`
 	seen := &observation{missing: make(map[part]string)}
 	if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 		t.Fatal(err)
@@ -166,7 +173,9 @@ func TestVirtualIPs(t *testing.T) {
 // Backups show whether old revisions are removed between them.
 func TestCompactionInBackups(t *testing.T) {
 	backup := func(hour int, revision, compacted int64) *snapshot.Backup {
-		return &snapshot.Backup{Manifest: &snapshot.Manifest{Started: now.Add(time.Duration(hour) * time.Hour), Revision: revision, CompactRevision: compacted}}
+		return &snapshot.Backup{
+			Manifest: &snapshot.Manifest{Started: now.Add(time.Duration(hour) * time.Hour), Revision: revision, CompactRevision: compacted},
+		}
 	}
 	for _, c := range []struct {
 		name    string

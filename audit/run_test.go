@@ -84,7 +84,8 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Method == http.MethodPost { // a dry run
 		w.WriteHeader(http.StatusInternalServerError)
-		_, _ = io.WriteString(w, `{"message":"Internal error occurred: failed calling webhook \"guard.example.com\": failed to call webhook: context deadline exceeded"}`)
+		_, _ = io.WriteString(w,
+			`{"message":"Internal error occurred: failed calling webhook \"guard.example.com\": failed to call webhook: context deadline exceeded"}`)
 		return
 	}
 
@@ -247,7 +248,8 @@ func TestForbiddenPods(t *testing.T) {
 func TestLeaseClock(t *testing.T) {
 	c := newCluster(t)
 	c.clock = now.Add(time.Hour)
-	c.objects["/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"] = `{"spec":{"holderIdentity":"cp-1_0a1b","renewTime":"` + c.clock.Add(-3*time.Second).Format(metav1.RFC3339Micro) + `"}}`
+	c.objects["/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"] = `{"spec":{"holderIdentity":"cp-1_0a1b","renewTime":"` +
+		c.clock.Add(-3*time.Second).Format(metav1.RFC3339Micro) + `"}}`
 	seen := &observation{at: now, missing: make(map[part]string)}
 	if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 		t.Fatal(err)

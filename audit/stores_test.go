@@ -114,7 +114,11 @@ func TestKeptFiles(t *testing.T) {
 	}
 	for damaged := 1; damaged <= len(backups); damaged++ {
 		b := backups[len(backups)-damaged]
-		found := snapshot.Report{Kind: snapshot.ReportVerification, Time: now.Add(24 * time.Hour), Checks: snapshot.Checks{{Name: snapshot.RungStored, Verdict: snapshot.Mismatch}}}
+		found := snapshot.Report{
+			Kind:   snapshot.ReportVerification,
+			Time:   now.Add(24 * time.Hour),
+			Checks: snapshot.Checks{{Name: snapshot.RungStored, Verdict: snapshot.Mismatch}},
+		}
 		if err := c.AddReport(t.Context(), b, found); err != nil {
 			t.Fatal(err)
 		}

@@ -52,7 +52,14 @@ var topologies = []trouble{
 		o.nodes[0].zone = ""
 		o.endpoint.resolved = []string{"192.0.2.1"}
 		o.watch(t, "cp-1 leader")
-		o.stores[0] = store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Listed}}}, directory: true}
+		o.stores[0] = store{
+			Store: status.Store{
+				URL:     "/var/backups",
+				Read:    now,
+				Backups: []status.Backup{{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Listed}},
+			},
+			directory: true,
+		}
 		o.thisHost.name = "cp-1"
 	}},
 	{"node-down", func(t *testing.T, o *observation) {
