@@ -26,7 +26,13 @@ func realEtcd(t *testing.T, members int) (*throwaway.Cluster, *controlplane.Etcd
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := throwaway.New(throwaway.Options{Parent: t.TempDir(), Members: members, Command: []string{self, cmdline.ThrowawayMember}, Token: "apiservers", Now: time.Now})
+	c, err := throwaway.New(throwaway.Options{
+		Parent:  t.TempDir(),
+		Members: members,
+		Command: []string{self, cmdline.ThrowawayMember},
+		Token:   "apiservers",
+		Now:     time.Now,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +76,12 @@ func TestApiserverHostSeesMembersAndLock(t *testing.T) {
 		}
 	}
 
-	u := controlplane.NewApiservers(controlplane.Options{Registry: cluster.Registry, Who: cmdline.Operator(), Now: cmdline.Now, Tell: func(string) {}})
+	u := controlplane.NewApiservers(controlplane.Options{
+		Registry: cluster.Registry,
+		Who:      cmdline.Operator(),
+		Now:      cmdline.Now,
+		Tell:     func(string) {},
+	})
 	leaves := membership.Listed{ID: quorum.ID(seen.Members[0].ID), Name: seen.Members[0].Name}
 	if err := u.Withdraw(t.Context(), seen.ClusterID, []membership.Listed{leaves}); err != nil {
 		t.Errorf("Withdraw without apiservers: %v", err)

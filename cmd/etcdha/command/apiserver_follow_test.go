@@ -53,9 +53,11 @@ etcd:
     endpoints:
     - https://10.0.0.1:2379
 `)},
-		"etc/kubernetes/admin.conf":          {},
-		"etc/kubernetes/apiserver.env":       {Data: []byte("ETCD_SERVERS=https://10.0.0.1:2379\n")},
-		"etc/kubernetes/rendered-later.yaml": {Data: []byte("kind: Pod\nspec:\n  command: [kube-apiserver, --etcd-servers={{ etcd_servers }}]\n")},
+		"etc/kubernetes/admin.conf":    {},
+		"etc/kubernetes/apiserver.env": {Data: []byte("ETCD_SERVERS=https://10.0.0.1:2379\n")},
+		"etc/kubernetes/rendered-later.yaml": {
+			Data: []byte("kind: Pod\nspec:\n  command: [kube-apiserver, --etcd-servers={{ etcd_servers }}]\n"),
+		},
 	})
 }
 
@@ -89,7 +91,9 @@ func TestAgentUsage(t *testing.T) {
 		"install --render helm":                                        {fail.ErrUsage, `--render "helm"`},
 		"install --render static-pod":                                  {fail.ErrUsage, "container image"},
 		"install --render systemd --file /etc/kubernetes/kubeadm.yaml": {fail.ErrUsage, "does not contain the kube-apiserver command line"},
-		"install --render static-pod --image e --listen unix:///run/e --file /etc/kubernetes/manifests/kube-apiserver.yaml": {fail.ErrUsage, "--listen"},
+		"install --render static-pod --image e --listen unix:///run/e --file /etc/kubernetes/manifests/kube-apiserver.yaml": {
+			fail.ErrUsage, "--listen",
+		},
 	} {
 		_, _, err := agentCommand(t.Context(), strings.Fields(line)...)
 		if err == nil || !strings.Contains(err.Error(), want.text) {
@@ -118,7 +122,8 @@ func TestHintForEnvironmentFile(t *testing.T) {
 // The printed agent uses the files and addresses of this host's apiserver.
 func TestInstallUsesTheLocalApiserverSettings(t *testing.T) {
 	controlPlane(t)
-	pod, _, err := agentCommand(t.Context(), "install", "--render", "static-pod", "--image", "registry.example.com/etcdha:v1", "--settle", "1m", "--timeout", "10m", "--copies", "copies")
+	pod, _, err := agentCommand(t.Context(), "install", "--render", "static-pod",
+		"--image", "registry.example.com/etcdha:v1", "--settle", "1m", "--timeout", "10m", "--copies", "copies")
 	copies, absErr := filepath.Abs("copies")
 	if absErr != nil {
 		t.Fatal(absErr)
@@ -134,7 +139,8 @@ func TestInstallUsesTheLocalApiserverSettings(t *testing.T) {
 		}
 	}
 
-	unit, _, err := agentCommand(t.Context(), "install", "--render", "systemd", "--restart-command", "true", "--kubeconfig", "/etc/kubernetes/admin.conf")
+	unit, _, err := agentCommand(t.Context(), "install", "--render", "systemd",
+		"--restart-command", "true", "--kubeconfig", "/etc/kubernetes/admin.conf")
 	for _, line := range []string{
 		"apiserver follow --file=/etc/kubernetes/manifests/kube-apiserver.yaml --copies=/var/lib/etcdha-apiserver --listen=127.0.0.1:8383 " +
 			"--kubeconfig=/etc/kubernetes/admin.conf --restart-command=true\n",

@@ -52,12 +52,14 @@ func TestCompletionRunsNothing(t *testing.T) {
 func TestUnknownCommand(t *testing.T) {
 	rounds.FullOnly(t)
 	for line, want := range map[string]string{
-		"snapshoot":                            `unknown command "snapshoot"; did you mean etcdha snapshot? etcdha --help lists the commands`,
-		"snapshoot save --store s":             `unknown command "snapshoot"; did you mean etcdha snapshot? etcdha --help lists the commands`,
-		"--endpoints a snapshot svae f.db":     `unknown command "svae"; did you mean etcdha snapshot save? etcdha snapshot --help lists the commands`,
-		"snapshot frobnicate --nonsense":       `unknown command "frobnicate"; etcdha snapshot --help lists the commands`,
-		"member -- lsit":                       `unknown command "lsit"; did you mean etcdha member list? etcdha member --help lists the commands`,
-		"daemon chekc --config c.yaml":         `unknown command "chekc"; did you mean etcdha daemon check? etcdha daemon --help lists the commands`,
+		"snapshoot":                `unknown command "snapshoot"; did you mean etcdha snapshot? etcdha --help lists the commands`,
+		"snapshoot save --store s": `unknown command "snapshoot"; did you mean etcdha snapshot? etcdha --help lists the commands`,
+		"--endpoints a snapshot svae f.db": `unknown command "svae"; ` +
+			`did you mean etcdha snapshot save? etcdha snapshot --help lists the commands`,
+		"snapshot frobnicate --nonsense": `unknown command "frobnicate"; etcdha snapshot --help lists the commands`,
+		"member -- lsit":                 `unknown command "lsit"; did you mean etcdha member list? etcdha member --help lists the commands`,
+		"daemon chekc --config c.yaml": `unknown command "chekc"; ` +
+			`did you mean etcdha daemon check? etcdha daemon --help lists the commands`,
 		"--nonsense x snapshot list":           `unknown flag --nonsense; etcdha --help lists the commands`,
 		"snapshot list --nonsense x":           `unknown flag --nonsense; etcdha snapshot list --help lists the flags`,
 		"endpoint --store s status":            `unknown flag --store; etcdha endpoint --help lists the commands`,

@@ -41,22 +41,32 @@ spec:
 		cert      string
 		remedy    string
 	}{
-		{"the host of an apiserver", ofAPIServer, nil, external, "/etc/etcd/client.crt", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
-		{"with flags", ofAPIServer, []string{"--endpoints=http://127.0.0.1:1", "--store=/var/b", "--cluster=prod", "--identity=key.txt"}, []string{"http://127.0.0.1:1"}, "",
+		{"the host of an apiserver", ofAPIServer, nil, external, "/etc/etcd/client.crt",
+			"etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
+		{
+			"with flags",
+			ofAPIServer,
+			[]string{"--endpoints=http://127.0.0.1:1", "--store=/var/b", "--cluster=prod", "--identity=key.txt"},
+			[]string{"http://127.0.0.1:1"},
+			"",
 			"etcdha member defrag --endpoints http://127.0.0.1:1 m2; " +
 				"etcdha restore rehearse --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt latest; " +
-				"etcdha snapshot save --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt"},
-		{"another host", fstest.MapFS{}, nil, []string{host.DefaultEndpoint}, "", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
+				"etcdha snapshot save --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt",
+		},
+		{"another host", fstest.MapFS{}, nil, []string{host.DefaultEndpoint}, "",
+			"etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
 	} {
 		swap[fs.FS](t, &host.Root, c.host)
 		var got etcdclient.Config
 		var remedy string
 		o := new(option.Source)
-		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Source) (err error) {
-			got, err = o.Etcd.Config(ctx, c)
-			remedy = option.AddTypedFlags(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
-			return err
-		}, o)}}}
+		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{
+			{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Source) (err error) {
+				got, err = o.Etcd.Config(ctx, c)
+				remedy = option.AddTypedFlags(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
+				return err
+			}, o)},
+		}}
 		app.Metadata = newApp("").Metadata // its commands
 		err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, c.flags...))
 		if err != nil {

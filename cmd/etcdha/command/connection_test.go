@@ -43,7 +43,11 @@ func TestEndpoints(t *testing.T) {
 		{name: "a domain", flags: "--discovery-srv=etcd.example", want: all},
 		{name: "a domain, in short", flags: "-d etcd.example", want: all},
 		{name: "etcdctl's variable", variables: "ETCDCTL_DISCOVERY_SRV=etcd.example", want: all},
-		{name: "a service", variables: "ETCDCTL_DISCOVERY_SRV=etcd.example ETCDCTL_DISCOVERY_SRV_NAME=events", want: []string{"https://events.etcd.example:2379"}},
+		{
+			name:      "a service",
+			variables: "ETCDCTL_DISCOVERY_SRV=etcd.example ETCDCTL_DISCOVERY_SRV_NAME=events",
+			want:      []string{"https://events.etcd.example:2379"},
+		},
 		{name: "https:// only", variables: "ETCDCTL_DISCOVERY_SRV=etcd.example ETCDCTL_INSECURE_DISCOVERY=false", want: secure},
 		{name: "both flags", flags: "--discovery-srv=etcd.example --endpoints=http://127.0.0.1:1", want: all},
 		{name: "a flag over a variable", variables: "ETCDCTL_DISCOVERY_SRV=etcd.example", flags: "--endpoints=http://127.0.0.1:1", want: here},
@@ -59,7 +63,11 @@ func TestEndpoints(t *testing.T) {
 		{name: "a variable of version 2", variables: "ETCDCTL_ENDPOINT=https://10.0.0.1:2379",
 			wrong: "ETCDCTL_ENDPOINT is not an etcdctl v3 variable"},
 		{name: "the same beside ours", variables: "ETCDCTL_PEERS=10.0.0.1:2379 ETCDCTL_ENDPOINTS=http://127.0.0.1:1", want: here},
-		{name: "other variables", variables: "ETCDCTL_API=3 ETCDCTL_DISCOVERY_SRV_NAME=events ETCDHA_S3_ENDPOINT=https://s3.example", want: []string{host.DefaultEndpoint}},
+		{
+			name:      "other variables",
+			variables: "ETCDCTL_API=3 ETCDCTL_DISCOVERY_SRV_NAME=events ETCDHA_S3_ENDPOINT=https://s3.example",
+			want:      []string{host.DefaultEndpoint},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for variable := range strings.FieldsSeq(c.variables) {
@@ -100,16 +108,20 @@ func TestEmptyFlagIsNotTheDefault(t *testing.T) {
 
 // Commands in hints and "next" lines repeat the connection flags without passwords.
 func TestPrintedConnectionFlagsOmitPasswords(t *testing.T) {
-	line := "-d etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify --user root:hunter2 --password hunter3 --command-timeout 9s"
-	want := " --discovery-srv etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify=true --user root --command-timeout 9s"
+	line := "-d etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify " +
+		"--user root:hunter2 --password hunter3 --command-timeout 9s"
+	want := " --discovery-srv etcd.example --insecure-discovery=false --cacert ca.crt " +
+		"--insecure-skip-tls-verify=true --user root --command-timeout 9s"
 	for _, args := range []string{line, want} {
 		o := new(option.Connection)
-		app := &cli.App{Commands: []*cli.Command{{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(_ context.Context, c *cmdline.Call, _ *option.Connection) error {
-			if got := option.RepeatConnection(c); got != want {
-				t.Errorf("%s, expected\n%s", got, want)
-			}
-			return nil
-		}, o)}}}
+		app := &cli.App{Commands: []*cli.Command{
+			{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(_ context.Context, c *cmdline.Call, _ *option.Connection) error {
+				if got := option.RepeatConnection(c); got != want {
+					t.Errorf("%s, expected\n%s", got, want)
+				}
+				return nil
+			}, o)},
+		}}
 		if err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, strings.Fields(args)...)); err != nil {
 			t.Fatal(err)
 		}
@@ -120,10 +132,12 @@ func TestPrintedConnectionFlagsOmitPasswords(t *testing.T) {
 func connectionOf(t *testing.T, args ...string) (config etcdclient.Config, err error) {
 	t.Helper()
 	o := new(option.Connection)
-	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Connection) error {
-		config, err = o.Config(ctx, c)
-		return nil
-	}, o)}}}
+	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{
+		{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Connection) error {
+			config, err = o.Config(ctx, c)
+			return nil
+		}, o)},
+	}}
 	if err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, args...)); err != nil {
 		t.Fatal(err)
 	}

@@ -69,7 +69,8 @@ func TestHashKVOneMemberAtATime(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	app := newApp("test")
 	app.Writer, app.ErrWriter = &stdout, &stderr
-	err := runApp(t.Context(), app, []string{"etcdha", "endpoint", "hashkv", "--command-timeout=3s", "--endpoints=" + strings.Join(endpoints, ",")})
+	err := runApp(t.Context(), app,
+		[]string{"etcdha", "endpoint", "hashkv", "--command-timeout=3s", "--endpoints=" + strings.Join(endpoints, ",")})
 
 	if err == nil || err.Error() != "failed to get the hash from 2 of 4 endpoints" {
 		t.Errorf("error %v", err)

@@ -52,7 +52,8 @@ func TestLoadbalancerFindsServers(t *testing.T) {
 				{"metadata":{"name":"cp-1","labels":{"node-role.kubernetes.io/control-plane":""}},"status":{"addresses":[{"address":"` + host + `"}]}},
 				{"metadata":{"name":"cp-2","labels":{"node-role.kubernetes.io/control-plane":""}}}]}`,
 			"/api/v1/pods": `{"items":[]}`,
-			"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes": `{"ports":[{"port":` + port + `}],"endpoints":[{"addresses":["` + host + `"]}]}`,
+			"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes": `{"ports":[{"port":` +
+				port + `}],"endpoints":[{"addresses":["` + host + `"]}]}`,
 		}[r.URL.Path]
 		if r.URL.Query().Get("fieldSelector") == "spec.nodeName=cp-2" {
 			answer = `{"items":[{"metadata":{"namespace":"kube-system"},"spec":{"containers":[
@@ -66,7 +67,8 @@ func TestLoadbalancerFindsServers(t *testing.T) {
 	defer api.Close()
 
 	kubeconfig := filepath.Join(t.TempDir(), "config")
-	text := `{clusters: [{name: c, cluster: {server: "` + api.URL + `", insecure-skip-tls-verify: true}}], contexts: [{name: c, context: {cluster: c}}], current-context: c}`
+	text := `{clusters: [{name: c, cluster: {server: "` + api.URL + `", insecure-skip-tls-verify: ` +
+		`true}}], contexts: [{name: c, context: {cluster: c}}], current-context: c}`
 	if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

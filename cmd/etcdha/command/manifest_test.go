@@ -41,7 +41,8 @@ func TestManifestsHaveNoSecrets(t *testing.T) {
 	rounds.FullOnly(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "etcdha.yaml")
-	if err := errors.Join(os.WriteFile(file, []byte(configWithSecrets), 0o600), os.MkdirAll(filepath.Join(dir, "secrets/s3"), 0o700)); err != nil {
+	err := errors.Join(os.WriteFile(file, []byte(configWithSecrets), 0o600), os.MkdirAll(filepath.Join(dir, "secrets/s3"), 0o700))
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -26,7 +26,13 @@ func TestApplyWithRealEtcd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, err := throwaway.New(throwaway.Options{Parent: dir, Members: 1, Command: []string{self, cmdline.ThrowawayMember}, Token: "real", Now: time.Now})
+	cluster, err := throwaway.New(throwaway.Options{
+		Parent:  dir,
+		Members: 1,
+		Command: []string{self, cmdline.ThrowawayMember},
+		Token:   "real",
+		Now:     time.Now,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +48,8 @@ func TestApplyWithRealEtcd(t *testing.T) {
 		app := newApp("test")
 		var out, errs bytes.Buffer
 		app.Writer, app.ErrWriter = &out, &errs
-		args := append(append([]string{"etcdha"}, line...), "--endpoints", member.ClientURL, "--cacert", config.CACert, "--cert", config.Cert, "--key", config.Key)
+		args := append(append([]string{"etcdha"}, line...), "--endpoints", member.ClientURL,
+			"--cacert", config.CACert, "--cert", config.Cert, "--key", config.Key)
 		if err := runApp(t.Context(), app, args); err != nil {
 			t.Fatalf("etcdha %s: %v\n%s%s", strings.Join(line, " "), err, &out, &errs)
 		}
@@ -50,7 +57,9 @@ func TestApplyWithRealEtcd(t *testing.T) {
 	}
 
 	list, _ := run("member", "list")
-	if want := regexp.MustCompile(`^[0-9a-f]{1,16}, started, ` + member.Name + `, ` + regexp.QuoteMeta(member.PeerURL) + `, ` + regexp.QuoteMeta(member.ClientURL) + ", false\n$"); !want.MatchString(list) {
+	want := regexp.MustCompile(`^[0-9a-f]{1,16}, started, ` + member.Name + `, ` +
+		regexp.QuoteMeta(member.PeerURL) + `, ` + regexp.QuoteMeta(member.ClientURL) + ", false\n$")
+	if !want.MatchString(list) {
 		t.Errorf("the list is %q", list)
 	}
 	status, _ := run("member", "status", "--hash")

@@ -64,7 +64,15 @@ func (r *storyRegistry) Withdraw(_ context.Context, marks ...apiserver.Withdrawa
 // report writes the report of an apiserver with the members that it uses now.
 func (r *storyRegistry) report(s *storyServer, agent bool) {
 	r.revision++
-	s.report = &apiserver.Report{Host: s.host, File: s.file, Topology: apiserver.External, ClusterID: 0xcdf818194e3a8c32, Agent: agent, Revision: r.revision, At: r.cluster.Now().Add(-s.silent)}
+	s.report = &apiserver.Report{
+		Host:      s.host,
+		File:      s.file,
+		Topology:  apiserver.External,
+		ClusterID: 0xcdf818194e3a8c32,
+		Agent:     agent,
+		Revision:  r.revision,
+		At:        r.cluster.Now().Add(-s.silent),
+	}
 	if s.stacked != "" {
 		s.report.Topology, s.report.Members = apiserver.Stacked, []uint64{uint64(r.cluster.ID(s.stacked))}
 		return

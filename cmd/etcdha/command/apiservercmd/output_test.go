@@ -14,8 +14,10 @@ func TestDiffHidesTheRestOfTheLine(t *testing.T) {
 	for name, c := range map[string]struct{ data, want string }{
 		"a line of a list": {"OPTS=\"--v=2 --etcd-servers=https://10.0.0.1:2379\"\n",
 			"-OPTS=\"--v=2 --etcd-servers=https://10.0.0.1:2379\"\n+OPTS=\"--v=2 --etcd-servers=https://10.0.0.2:2379\"\n"},
-		"a long command": {"OPTS=\"--token=hunter2 " + strings.Repeat("--a=b ", 40) + " --etcd-servers=https://10.0.0.1:2379 --password=hunter3\"\n",
-			"- ... --etcd-servers=https://10.0.0.1:2379 ...\n+ ... --etcd-servers=https://10.0.0.2:2379 ...\n"},
+		"a long command": {
+			"OPTS=\"--token=hunter2 " + strings.Repeat("--a=b ", 40) + " --etcd-servers=https://10.0.0.1:2379 --password=hunter3\"\n",
+			"- ... --etcd-servers=https://10.0.0.1:2379 ...\n+ ... --etcd-servers=https://10.0.0.2:2379 ...\n",
+		},
 		"the list in a variable": {"KEY=\"" + strings.Repeat("hunter2", 40) + "\"\nETCD_SERVERS=https://10.0.0.1:2379\n",
 			"-ETCD_SERVERS=https://10.0.0.1:2379\n+ETCD_SERVERS=https://10.0.0.2:2379\n"},
 	} {

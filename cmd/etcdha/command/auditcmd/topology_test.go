@@ -33,7 +33,9 @@ func TestTopologyOnATerminal(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if err := printTopology(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, option.Simple, &topology); err != nil {
+		err = printTopology(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}},
+			option.Simple, &topology)
+		if err != nil {
 			t.Fatal(err)
 		}
 		_, tables, _ := strings.Cut(out.String(), "\nHOST ")

@@ -25,8 +25,10 @@ func TestOutHasEachMemberOnce(t *testing.T) {
 
 	out := filepath.Join(t.TempDir(), "etcd.service")
 	r := newStepReporter(&memberChange{
-		Call: &cmdline.Call{Console: console.Console{Stderr: io.Discard}}, stepOptions: new(stepOptions), start: startOptions{render: membership.RenderSystemd, out: out},
-		dataDir: "/data/etcd", walDir: "/wal/etcd",
+		Call:        &cmdline.Call{Console: console.Console{Stderr: io.Discard}},
+		stepOptions: new(stepOptions),
+		start:       startOptions{render: membership.RenderSystemd, out: out},
+		dataDir:     "/data/etcd", walDir: "/wal/etcd",
 	})
 
 	for range 2 {

@@ -11,7 +11,8 @@ import (
 
 // A reason with line breaks, such as the error page of a proxy, stays in one row.
 func TestMemberIsOneRow(t *testing.T) {
-	page := errors.New("https://192.0.2.1:2379: unexpected HTTP status code received from server: 502 (Bad Gateway)\n<html>\n\t<body>no backend</body>\n</html>")
+	page := errors.New(
+		"https://192.0.2.1:2379: unexpected HTTP status code received from server: 502 (Bad Gateway)\n<html>\n\t<body>no backend</body>\n</html>")
 	o := &membership.Observation{Members: []membership.Member{
 		{Listed: membership.Listed{ID: 1, Name: "m1"}, Err: page},
 		{Listed: membership.Listed{ID: 2, Name: "m\t2\nand more"}, Err: page},

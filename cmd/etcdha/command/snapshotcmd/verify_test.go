@@ -27,7 +27,9 @@ func TestLaggingMemberDoesNotChangeTheLineage(t *testing.T) {
 
 	const clusterID = 0x48276a8f75b6a87
 	member := func(raftIndex uint64) *snapshot.Member {
-		return &snapshot.Member{Status: &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: clusterID}, RaftTerm: backup.RaftTerm, RaftIndex: raftIndex}}
+		return &snapshot.Member{
+			Status: &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: clusterID}, RaftTerm: backup.RaftTerm, RaftIndex: raftIndex},
+		}
 	}
 	members := []*snapshot.Member{member(backup.RaftIndex - 1), member(backup.RaftIndex + 100)}
 

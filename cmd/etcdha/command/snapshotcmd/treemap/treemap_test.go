@@ -19,7 +19,13 @@ type picture struct {
 
 // The area of each tile is its share of the picture, and a label stays text.
 func TestTileAreasMatchTheirWeights(t *testing.T) {
-	tiles := []treemap.Tile{{Label: "a", Weight: 10}, {Label: "b", Weight: 600}, {Label: "c", Weight: 90}, {Label: "none"}, {Label: "<script>\x1b[2J", Weight: 300}}
+	tiles := []treemap.Tile{
+		{Label: "a", Weight: 10},
+		{Label: "b", Weight: 600},
+		{Label: "c", Weight: 90},
+		{Label: "none"},
+		{Label: "<script>\x1b[2J", Weight: 300},
+	}
 	var p picture
 	svg := treemap.SVG("a & b", tiles)
 	if err := xml.Unmarshal(svg, &p); err != nil {
