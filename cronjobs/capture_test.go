@@ -54,7 +54,8 @@ func TestCaptureFollowsTheTerm(t *testing.T) {
 		w.until("10:10:00")
 		ballot.give("b")
 		w.until("10:20:00")
-		if standby, active := a.of("production").Captures, b.of("production").Captures; standby[0] != (status.Capture{Store: "s3"}) || active[0].Complete.IsZero() {
+		standby, active := a.of("production").Captures, b.of("production").Captures
+		if standby[0] != (status.Capture{Store: "s3"}) || active[0].Complete.IsZero() {
 			w.t.Errorf("the standby shows %+v, and the active instance %+v", standby, active)
 		}
 		if err := b.configure(func(f *config.File) { f.Clusters[0] = capturing(named("production", c.Jobs...), "far") }); err != nil {
@@ -63,7 +64,8 @@ func TestCaptureFollowsTheTerm(t *testing.T) {
 		w.until("10:30:00")
 		a.stop()
 		b.stop()
-		d.has("10:00:00 a begins s3", "10:10:00 a ends s3", "10:10:00 b begins s3", "10:20:00 b begins far", "10:20:00 b ends s3", "10:30:00 b ends far")
+		d.has("10:00:00 a begins s3", "10:10:00 a ends s3", "10:10:00 b begins s3",
+			"10:20:00 b begins far", "10:20:00 b ends s3", "10:30:00 b ends far")
 	})
 }
 
@@ -89,7 +91,8 @@ func TestCaptureFailsAlone(t *testing.T) {
 		w.until("10:01:10")
 		d.has("10:00:00 buggy", "10:00:00 good", "10:00:00 locked", "10:00:30 buggy", "10:00:30 locked", "10:01:00 buggy", "10:01:00 locked")
 		c := n.of("production")
-		if want := (status.Capture{Store: "locked", Err: "it locks its objects", Hint: "use another one", Refused: true}); c.Captures[2] != want || c.Captures[1].Err != "" {
+		want := (status.Capture{Store: "locked", Err: "it locks its objects", Hint: "use another one", Refused: true})
+		if c.Captures[2] != want || c.Captures[1].Err != "" {
 			w.t.Errorf("shown are %+v", c.Captures)
 		}
 		if len(c.Troubles) != 2 || !strings.Contains(c.Troubles[1].Err, "a bug") {

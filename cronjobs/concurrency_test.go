@@ -17,7 +17,8 @@ import (
 func TestExclusiveJobs(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		w.do = takes(10 * time.Minute)
-		n := w.start("a", named("c", w.job(jobname.Snapshot, "0 * * * *"), w.job(jobname.Defrag, "5 * * * *"), w.job(jobname.Verify, "5 * * * *")))
+		n := w.start("a",
+			named("c", w.job(jobname.Snapshot, "0 * * * *"), w.job(jobname.Defrag, "5 * * * *"), w.job(jobname.Verify, "5 * * * *")))
 		w.until("09:40:00")
 		n.stop()
 		w.same("snapshot", w.tries(jobname.Snapshot), []string{"08:59:00 for 08:00 by a"})

@@ -129,8 +129,18 @@ type table struct {
 // seat gives an instance the real elector.
 func (t *table) seat(n *node) {
 	n.o.Elect = func(c config.Cluster, of Candidate) Elector {
-		return election.New(election.Options{Cluster: c.Name, Self: n.name, Registry: &seat{t, n}, Idle: of.Idle, Fit: of.Fit, Due: of.Due, Taken: of.Taken,
-			CutOff: of.CutOff, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+		return election.New(election.Options{
+			Cluster:  c.Name,
+			Self:     n.name,
+			Registry: &seat{t, n},
+			Idle:     of.Idle,
+			Fit:      of.Fit,
+			Due:      of.Due,
+			Taken:    of.Taken,
+			CutOff:   of.CutOff,
+			Now:      time.Now,
+			Log:      slog.New(slog.DiscardHandler),
+		})
 	}
 }
 
@@ -227,9 +237,18 @@ func (*alarmed) Freed(ctx context.Context) error {
 // underAlarm gives an instance the real elector, under an alarm, with a member of the voters 1 to 3 on its host.
 func (n *node) underAlarm(member uint64) {
 	n.o.Elect = func(c config.Cluster, of Candidate) Elector {
-		return election.New(election.Options{Cluster: c.Name, Self: n.name, Idle: of.Idle, Fit: of.Fit, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
+		return election.New(election.Options{
+			Cluster:  c.Name,
+			Self:     n.name,
+			Idle:     of.Idle,
+			Fit:      of.Fit,
+			Due:      of.Due,
+			Taken:    of.Taken,
+			Alarmed:  of.Alarmed,
 			Registry: &alarmed{election.Instance{Name: n.name, Member: member}, []uint64{1, 2, 3}},
-			Now:      time.Now, Log: slog.New(slog.DiscardHandler)})
+			Now:      time.Now,
+			Log:      slog.New(slog.DiscardHandler),
+		})
 	}
 }
 

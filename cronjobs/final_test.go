@@ -14,7 +14,10 @@ import (
 // Errors that may be temporary are retried: all errors of a snapshot except usage errors, and joined errors
 // of which some may be temporary.
 func TestErrorIsFinal(t *testing.T) {
-	plain, damaged, unsafe, usage := errors.New("no route"), fail.Verificationf("damaged"), fail.Unsafef("has no leader"), fail.Usagef("which?")
+	plain := errors.New("no route")
+	damaged := fail.Verificationf("damaged")
+	unsafe := fail.Unsafef("has no leader")
+	usage := fail.Usagef("which?")
 	several := fail.As(fail.ErrVerification, errors.Join(plain, plain)) // like the checks of a verification
 	for name, c := range map[string]struct {
 		err              error

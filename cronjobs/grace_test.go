@@ -18,7 +18,8 @@ func TestRunsFinishWithinGrace(t *testing.T) {
 			}
 			return takes(time.Minute)(ctx, c, r)
 		}
-		n := w.node("a", named("c", w.job(jobname.Snapshot, "0 * * * *"), w.job(jobname.Defrag, "5 0 * * * *"), w.job(jobname.Verify, "0 * * * *")))
+		n := w.node("a",
+			named("c", w.job(jobname.Snapshot, "0 * * * *"), w.job(jobname.Defrag, "5 0 * * * *"), w.job(jobname.Verify, "0 * * * *")))
 		n.o.Grace = 50 * time.Second
 		n.run()
 		w.until("09:00:15")

@@ -32,7 +32,8 @@ func TestOnce(t *testing.T) {
 		if _, err := n.Once(context.Background(), "c", jobname.Prune); err != nil {
 			t.Error(err)
 		}
-		w.same("records", w.records(jobname.Prune), []string{"10T09:00 by job", "10T10:00 by job", "10T12:00 by job, 1 missed", "10T12:00 by job"})
+		w.same("records", w.records(jobname.Prune),
+			[]string{"10T09:00 by job", "10T10:00 by job", "10T12:00 by job, 1 missed", "10T12:00 by job"})
 		if got := w.kept[3].Slot.Format(time.TimeOnly); got != "12:00:08" {
 			t.Errorf("the second run of the slot counts for %s", got)
 		}
@@ -213,7 +214,8 @@ func TestOnceBesideActiveInstance(t *testing.T) {
 		runs.Wait()
 		w.until("11:01:00")
 		daemon.stop()
-		w.same("backups", w.tries(jobname.Snapshot), []string{"09:59:50 for 09:00 by a", "10:00:00 for 10:00 by a", "10:00:03 for 10:00 by job", "11:00:00 for 11:00 by a"})
+		w.same("backups", w.tries(jobname.Snapshot),
+			[]string{"09:59:50 for 09:00 by a", "10:00:00 for 10:00 by a", "10:00:03 for 10:00 by job", "11:00:00 for 11:00 by a"})
 		if got := w.acts[3].run.Slot.Format(time.TimeOnly); got != "10:00:03" {
 			t.Errorf("it counts for %s", got)
 		}
@@ -264,7 +266,8 @@ func TestOnceVerifiesWithoutALock(t *testing.T) {
 func TestOnceWithoutQuorum(t *testing.T) {
 	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
 		w.ballot("c")
-		if _, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot); err != nil {
+		_, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot)
+		if err != nil {
 			t.Errorf("Once: %v", err)
 		}
 		w.same("tries", w.tries(jobname.Snapshot), []string{"09:01:07 for 09:01 by job"})
@@ -281,7 +284,8 @@ func TestOnceLosesTheLock(t *testing.T) {
 		b.give("job")
 		w.do = takes(10 * time.Minute)
 		time.AfterFunc(time.Minute, func() { b.give("a") })
-		if _, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot); err != nil {
+		_, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot)
+		if err != nil {
 			t.Errorf("Once: %v", err)
 		}
 		w.same("tries", w.tries(jobname.Snapshot), []string{"09:00:07 for 09:00 by job", "09:01:07 for 09:01 by job"})

@@ -64,7 +64,8 @@ func (c *chaos) judgeRecords(cluster string, job config.Job) {
 		}
 		for _, r := range records {
 			if !r.Slot.Before(a.run.Slot) && r.at.Before(a.from) && !c.isLate(r) {
-				c.t.Errorf("%s of %s: slot %s was started by %s at %s, although there was a record of %s", job.Name, cluster, a.run.Slot, a.instance, a.from, r.Slot)
+				c.t.Errorf("%s of %s: slot %s was started by %s at %s, although there was a record of %s",
+					job.Name, cluster, a.run.Slot, a.instance, a.from, r.Slot)
 			}
 		}
 		if begin := a.run.Slot; a.from.Before(begin) {

@@ -135,8 +135,12 @@ func TestWaitingRecordOfFoundBackup(t *testing.T) {
 	}{
 		{"its own", "09:01:00", "09:00", 2, []string{"10T09:00 by b, 2 missed, 2 tries", "10T10:00 by b", "10T11:00 by b"}},
 		{"the newer one of two", "10:01:00", "10:00", 2, []string{"10T09:00 by b, 2 missed, 2 tries", "10T10:00 by b", "10T11:00 by b"}},
-		{"the older one of two, where one behind it has failed in a store", "10:01:00", "09:00", 2, []string{"10T09:00 by b, 2 missed, 2 tries", "10T10:00 by b", "10T11:00 by b"}},
-		{"beside a backup of 08:00 without a record", "09:01:00", "09:00", 1, []string{"10T09:00 by b, 1 missed, 2 tries", "10T10:00 by b", "10T11:00 by b"}},
+		{"the older one of two, where one behind it has failed in a store", "10:01:00", "09:00", 2, []string{
+			"10T09:00 by b, 2 missed, 2 tries", "10T10:00 by b", "10T11:00 by b",
+		}},
+		{"beside a backup of 08:00 without a record", "09:01:00", "09:00", 1, []string{
+			"10T09:00 by b, 1 missed, 2 tries", "10T10:00 by b", "10T11:00 by b",
+		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			tell(t, "2026-03-10T08:50:00Z", func(w *world) {

@@ -76,7 +76,11 @@ func TestReloadKeepsObservationAndUnsavedRecords(t *testing.T) {
 	tell(t, "2026-03-10T08:59:50Z", func(w *world) {
 		w.add = func(status.Record) (bool, error) { return false, errors.New("store is down") }
 		read := time.Now()
-		w.stores = []status.Store{{Name: "s3", URL: "s3://etcd", Read: read, Backups: []status.Backup{{ID: "b1"}}}, {Name: "local", Read: read}, {Name: "goes", Read: read}}
+		w.stores = []status.Store{
+			{Name: "s3", URL: "s3://etcd", Read: read, Backups: []status.Backup{{ID: "b1"}}},
+			{Name: "local", Read: read},
+			{Name: "goes", Read: read},
+		}
 		n := w.start("a", stored(named("c", w.job(jobname.Verify, "0 * * * *")), "s3", "local", "goes"))
 		w.until("09:10:00")
 		w.change(func() {
@@ -97,7 +101,11 @@ func TestReloadKeepsObservationAndUnsavedRecords(t *testing.T) {
 		if shown.Jobs[0].Last == nil {
 			t.Errorf("got no last run, want the one from before the reload: %+v", shown)
 		}
-		known := []status.Store{{Name: "comes"}, {Name: "local"}, {Name: "s3", URL: "s3://etcd", Read: read, Backups: []status.Backup{{ID: "b1"}}}}
+		known := []status.Store{
+			{Name: "comes"},
+			{Name: "local"},
+			{Name: "s3", URL: "s3://etcd", Read: read, Backups: []status.Backup{{ID: "b1"}}},
+		}
 		if c := n.of("c"); c.ID != "c1" || c.Observed.IsZero() {
 			t.Errorf("shown as %+v", c)
 		} else if !reflect.DeepEqual(c.Stores, known) {
@@ -147,9 +155,11 @@ func TestNewSchedule(t *testing.T) {
 		n = w.start("a", weekly)
 		time.Sleep(time.Hour)
 		n.stop()
-		w.same("defragmentations", w.tries(jobname.Defrag), []string{"03:00:00 for 03:00 by a", "03:00:00 for 03:00 by a", "11:50:00 for 03:00 by a"})
+		w.same("defragmentations", w.tries(jobname.Defrag),
+			[]string{"03:00:00 for 03:00 by a", "03:00:00 for 03:00 by a", "11:50:00 for 03:00 by a"})
 		w.same("records", w.records(jobname.Defrag), []string{"01T03:00 by a", "25T03:00 by a", "02T03:00 by a"})
-		w.same("backups", w.records(jobname.Snapshot), []string{"01T03:00 by a", "01T03:00 by a", "18T03:00 by a, 2 missed", "25T03:00 by a", "02T03:00 by a"})
+		w.same("backups", w.records(jobname.Snapshot),
+			[]string{"01T03:00 by a", "01T03:00 by a", "18T03:00 by a, 2 missed", "25T03:00 by a", "02T03:00 by a"})
 	})
 }
 

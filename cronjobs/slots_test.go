@@ -35,7 +35,9 @@ func TestRestoredCluster(t *testing.T) {
 			if down {
 				return "", fail.Usagef("no key")
 			}
-			w.stores = []status.Store{{Name: "s3", Read: time.Now(), Backups: []status.Backup{{ID: "b", Lineage: life + "-1", Started: time.Now(), Rung: status.Listed}}}}
+			w.stores = []status.Store{
+				{Name: "s3", Read: time.Now(), Backups: []status.Backup{{ID: "b", Lineage: life + "-1", Started: time.Now(), Rung: status.Listed}}},
+			}
 			return "", nil
 		}
 		w.stores = []status.Store{{Name: "s3", Read: time.Now()}}

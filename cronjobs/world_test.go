@@ -78,8 +78,16 @@ func tell(t *testing.T, begin string, story func(w *world)) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(start))
-		story(&world{t: t, newest: make(map[string]*status.Record), looks: make(map[string][]time.Time), unrecorded: make(map[string]*status.Record), asked: make(map[jobname.Name]int),
-			open: make(map[string]int), ballots: make(map[string]*ballot), candidates: make(map[string]Candidate)})
+		story(&world{
+			t:          t,
+			newest:     make(map[string]*status.Record),
+			looks:      make(map[string][]time.Time),
+			unrecorded: make(map[string]*status.Record),
+			asked:      make(map[jobname.Name]int),
+			open:       make(map[string]int),
+			ballots:    make(map[string]*ballot),
+			candidates: make(map[string]Candidate),
+		})
 	})
 }
 

@@ -16,7 +16,13 @@ defaults: {capture: true, stores: [a, b], keep: {moments: 7d}, jobs: {prune: {sc
 clusters: [{name: production, endpoints: ["https://10.0.0.11:2379"]%s}]
 `
 	for own, want := range map[string]string{
-		"": "a b", ", stores: [c]": "c", ", capture: [b]": "b", ", capture: [b, a, b]": "a b", ", capture: false": "", ", capture: []": "", `, capture: ""`: "",
+		"":                     "a b",
+		", stores: [c]":        "c",
+		", capture: [b]":       "b",
+		", capture: [b, a, b]": "a b",
+		", capture: false":     "",
+		", capture: []":        "",
+		`, capture: ""`:        "",
 	} {
 		file, err := config.ReadData("config.yaml", fmt.Appendf(nil, yaml, own), world)
 		if err != nil {

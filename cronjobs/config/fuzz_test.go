@@ -86,7 +86,8 @@ defaults:
 
 	text.WriteString("clusters:\n")
 	for i := range count {
-		fmt.Fprintf(&text, "- name: c%d\n  endpoints: [\n    https://10.0.%d.%d:2379,\n    https://10.1.%d.%d:2379,\n  ]\n  jobs:\n    snapshot: {schedule: \"%d * * * *\"}\n",
+		fmt.Fprintf(&text, "- name: c%d\n  endpoints: [\n    https://10.0.%d.%d:2379,\n"+
+			"    https://10.1.%d.%d:2379,\n  ]\n  jobs:\n    snapshot: {schedule: \"%d * * * *\"}\n",
 			i, i/256, i%256, i/256, i%256, i%60)
 	}
 	return []byte(text.String())

@@ -81,7 +81,8 @@ func TestDefaultsAreTaken(t *testing.T) {
 	expect.Equal(t, "password", c.Password.Reveal(), "hunter2")
 
 	berlin, _ := time.LoadLocation("Europe/Berlin")
-	if want := (retention.Policy{Last: 3, Daily: 14, Within: 36 * time.Hour, Location: c.Keep.Location}); c.Keep != want || c.Keep.Location.String() != berlin.String() {
+	want := (retention.Policy{Last: 3, Daily: 14, Within: 36 * time.Hour, Location: c.Keep.Location})
+	if c.Keep != want || c.Keep.Location.String() != berlin.String() {
 		t.Errorf("it keeps %+v", c.Keep)
 	}
 	if got := storeNames(c); got != "a b" || c.Stores[1].URL != dir+"backups" {
@@ -93,7 +94,8 @@ func TestDefaultsAreTaken(t *testing.T) {
 		t.Errorf("zones (-want +got):\n%s", diff)
 	}
 
-	if got := jobsOf(c); got != "snapshot 0 * * * * 5m0s 30m0s, rehearse @weekly 0s 12h0m0s, prune 30 2 * * * 0s 1h0m0s, health @every 1m 0s 1m0s" {
+	got := jobsOf(c)
+	if got != "snapshot 0 * * * * 5m0s 30m0s, rehearse @weekly 0s 12h0m0s, prune 30 2 * * * 0s 1h0m0s, health @every 1m 0s 1m0s" {
 		t.Errorf("its jobs are %s", got)
 	}
 	if got := nextOf(t, c, jobname.Prune); got != "2026-08-01 06:30:00" {

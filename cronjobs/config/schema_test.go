@@ -54,7 +54,8 @@ func TestSchemaInAnEditor(t *testing.T) {
 	if err != nil || len(valid) == 0 {
 		t.Fatal(valid, err)
 	}
-	for _, path := range append(valid, "testdata/released.yaml", "testdata/released-smallest.yaml", "../../deploy/config.example.yaml", "../../deploy/systemd/config.yaml") {
+	for _, path := range append(valid, "testdata/released.yaml", "testdata/released-smallest.yaml",
+		"../../deploy/config.example.yaml", "../../deploy/systemd/config.yaml") {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

@@ -60,7 +60,10 @@ func TestReferencesWithoutSecrets(t *testing.T) {
 		LookupEnv: func(string) (string, bool) { return config.Placeholder, true },
 		ReadFile:  func(string) ([]byte, error) { return []byte(config.Placeholder), nil },
 	}
-	for _, path := range []string{"testdata/right/texts.yaml", "testdata/right/defaults.yaml", "../../deploy/config.example.yaml", "testdata/wrong/variable-with-wrong-content.yaml"} {
+	for _, path := range []string{
+		"testdata/right/texts.yaml", "testdata/right/defaults.yaml", "../../deploy/config.example.yaml",
+		"testdata/wrong/variable-with-wrong-content.yaml",
+	} {
 		file := read(t, path, without)
 		if strings.HasPrefix(path, "testdata/wrong") {
 			continue
@@ -75,7 +78,8 @@ func TestReferencesWithoutSecrets(t *testing.T) {
 	for _, ref := range read(t, "testdata/right/texts.yaml", without).References() {
 		lines = append(lines, fmt.Sprintf("%d %s %s", ref.Line, ref.Kind, filepath.Base(ref.Name)))
 	}
-	want := "4 variable ON_CALL_URL, 6 variable CHAT_TOKEN, 8 variable DOLLAR, 9 secret file chat-url, 10 secret file token, 15 variable BUCKET, " +
+	want := "4 variable ON_CALL_URL, 6 variable CHAT_TOKEN, 8 variable DOLLAR, " +
+		"9 secret file chat-url, 10 secret file token, 15 variable BUCKET, " +
 		"17 secret file s3-access-key, 18 secret file s3-secret-key, 19 variable SECRET, 23 secret file password"
 	if got := strings.Join(lines, ", "); got != want {
 		t.Errorf("references are\n%s\nwant\n%s", got, want)
@@ -85,7 +89,8 @@ func TestReferencesWithoutSecrets(t *testing.T) {
 	for _, ref := range read(t, "testdata/right/defaults.yaml", without).References() {
 		lines = append(lines, fmt.Sprintf("%d %s %s", ref.Line, ref.Kind, ref.Name))
 	}
-	want = "6 file testdata/right/ca.crt, 6 file testdata/right/client.crt, 6 file testdata/right/client.key, 7 secret file testdata/right/password, " +
+	want = "6 file testdata/right/ca.crt, 6 file testdata/right/client.crt, " +
+		"6 file testdata/right/client.key, 7 secret file testdata/right/password, " +
 		"12 file testdata/right/id, 28 file /etc/other-ca.crt, 29 variable SECRET"
 	if got := strings.Join(lines, ", "); got != want {
 		t.Errorf("references are\n%s\nwant\n%s", got, want)
@@ -112,7 +117,10 @@ clusters:
 	}
 
 	refs := read(t, path, config.Options{ReadFile: func(string) ([]byte, error) { return []byte("other"), nil }}).References()
-	want := []config.Reference{{Kind: config.Literal, Name: "defaults.auth.password", Line: 3}, {Kind: config.SecretFile, Name: filepath.Join(dir, "password"), Line: 7}}
+	want := []config.Reference{
+		{Kind: config.Literal, Name: "defaults.auth.password", Line: 3},
+		{Kind: config.SecretFile, Name: filepath.Join(dir, "password"), Line: 7},
+	}
 	if diff := cmp.Diff(want, refs); diff != "" {
 		t.Errorf("references (-want +got):\n%s", diff)
 	}
@@ -168,7 +176,10 @@ clusters:
 		t.Errorf("the store is printed as %s", printed)
 	}
 
-	want := []config.Reference{{Kind: config.Literal, Name: "stores.a.connectionString", Line: 2}, {Kind: config.PlainFile, Name: "/etc/etcdha/azure.pem", Line: 3}}
+	want := []config.Reference{
+		{Kind: config.Literal, Name: "stores.a.connectionString", Line: 2},
+		{Kind: config.PlainFile, Name: "/etc/etcdha/azure.pem", Line: 3},
+	}
 	if !slices.Contains(b.Files(), want[1].Name) {
 		t.Errorf("references are %+v and files %q, want %+v", file.References(), b.Files(), want)
 	} else if diff := cmp.Diff(want, file.References()); diff != "" {

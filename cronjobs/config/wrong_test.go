@@ -25,9 +25,18 @@ var world = config.Options{
 		return value, ok
 	},
 	ReadFile: func(name string) ([]byte, error) {
-		content, ok := map[string]string{"empty": "", "empty-line": "\nhunter2\n", "password": "hunter2\r\nof root\n", "chat-url": "https://chat.example.com/hunter2\n",
-			"token": "hunter2", "s3-access-key": "AKIA\n", "s3-secret-key": "hunter2\n", "staging-password": "hunter2",
-			"accessKey": "AKIA\n", "secretKey": "hunter2\n"}[filepath.Base(name)]
+		content, ok := map[string]string{
+			"empty":            "",
+			"empty-line":       "\nhunter2\n",
+			"password":         "hunter2\r\nof root\n",
+			"chat-url":         "https://chat.example.com/hunter2\n",
+			"token":            "hunter2",
+			"s3-access-key":    "AKIA\n",
+			"s3-secret-key":    "hunter2\n",
+			"staging-password": "hunter2",
+			"accessKey":        "AKIA\n",
+			"secretKey":        "hunter2\n",
+		}[filepath.Base(name)]
 		switch {
 		case ok:
 			return []byte(content), nil

@@ -27,7 +27,8 @@ func TestCheckOfCapture(t *testing.T) {
 		for _, check := range checked.Checks {
 			got.WriteString(string(check.Verdict) + " " + check.Detail + "\n")
 		}
-		if !strings.HasPrefix(got.String(), want) || len(checked.Checks) != len(strings.FieldsFunc(want, func(r rune) bool { return r == '\n' })) {
+		if !strings.HasPrefix(got.String(), want) ||
+			len(checked.Checks) != len(strings.FieldsFunc(want, func(r rune) bool { return r == '\n' })) {
 			t.Errorf("checks are %q, want %q", &got, want)
 		}
 	}

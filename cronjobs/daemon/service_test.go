@@ -61,8 +61,17 @@ clusters:
   stores: [s3]
   jobs: {snapshot: {schedule: "@yearly"}}
 `, server.URL("backups", "etcd", "ca-file=ca.crt")))
-	s, err := New(Options{Config: file("etcdha.yaml"), Election: Election{election.DefaultLeaseDuration, election.DefaultRenewDeadline, election.DefaultRetryPeriod},
-		Jobs: jobs.Options{Instance: "cp-1", Stores: jobs.NewStores(), Random: rand.Reader, Now: time.Now, Log: slog.New(slog.DiscardHandler)}})
+	s, err := New(Options{
+		Config:   file("etcdha.yaml"),
+		Election: Election{election.DefaultLeaseDuration, election.DefaultRenewDeadline, election.DefaultRetryPeriod},
+		Jobs: jobs.Options{
+			Instance: "cp-1",
+			Stores:   jobs.NewStores(),
+			Random:   rand.Reader,
+			Now:      time.Now,
+			Log:      slog.New(slog.DiscardHandler),
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

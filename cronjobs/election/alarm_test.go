@@ -285,7 +285,11 @@ func TestLockTakenBetweenTwoRequests(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		election.New(election.Options{
-			Cluster: "production", Self: "cp-1", Registry: crossing{&process{host: w.host("cp-1", 11)}}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			Cluster:  "production",
+			Self:     "cp-1",
+			Registry: crossing{&process{host: w.host("cp-1", 11)}},
+			Now:      time.Now,
+			Log:      slog.New(slog.DiscardHandler),
 		}).Run(ctx, func(context.Context, election.Term) { t.Error("it is active") })
 	})
 }

@@ -99,7 +99,8 @@ func (w *world) begin(t *term) {
 // without having seen the alarm: it knew the previous holder, and the alarm began and ended between two of
 // its requests.
 func (w *world) crossed(without, under *term) bool {
-	return without.unlocked && !under.unlocked && !under.host.saw.IsZero() && under.host.saw.Before(w.alarmEnd) && !under.host.alarmed && !w.alarm && time.Since(w.alarmEnd) < retry+2*requestTime
+	return without.unlocked && !under.unlocked && !under.host.saw.IsZero() && under.host.saw.Before(w.alarmEnd) &&
+		!under.host.alarmed && !w.alarm && time.Since(w.alarmEnd) < retry+2*requestTime
 }
 
 func (w *world) beside(t *term) bool { return slices.Contains(w.voters, t.member) }

@@ -127,7 +127,8 @@ func TestAudit(t *testing.T) {
 	if !strings.HasSuffix(summary, " skipped") {
 		t.Errorf("got the summary %q, want it to end with the number of skipped checks", summary)
 	}
-	if i := slices.IndexFunc(seen.Results, func(r status.AuditResult) bool { return r.ID == "etcd-quorum" }); seen.Results[i].Note != "a test" {
+	i := slices.IndexFunc(seen.Results, func(r status.AuditResult) bool { return r.ID == "etcd-quorum" })
+	if seen.Results[i].Note != "a test" {
 		t.Errorf("skipped: %+v", seen.Results[i])
 	}
 
@@ -155,7 +156,8 @@ func TestAuditOfWeeklyBackups(t *testing.T) {
 	}{{6 * 24 * time.Hour, "ok"}, {9 * 24 * time.Hour, "fail"}} { // 15 days have at least two slots
 		w.advance(c.after)
 		var seen *status.Audit
-		_, _ = w.worker().Do(t.Context(), cronjobs.Run{Job: jobname.Audit, Slot: w.slot(), Audited: func(a *status.Audit) { seen = a }}) // other checks fail
+		// other checks fail
+		_, _ = w.worker().Do(t.Context(), cronjobs.Run{Job: jobname.Audit, Slot: w.slot(), Audited: func(a *status.Audit) { seen = a }})
 		for _, r := range seen.Results {
 			if (r.ID == "backup-recent" || r.ID == "backup-verified") && r.Verdict != c.want {
 				t.Errorf("%s after another %v: %+v, expected %s", r.ID, c.after, r, c.want)
@@ -167,7 +169,10 @@ func TestAuditOfWeeklyBackups(t *testing.T) {
 // An audit that has seen nothing has not passed.
 func TestAuditWithoutChecks(t *testing.T) {
 	t.Parallel()
-	seen := &status.Audit{Results: []status.AuditResult{{ID: "nodes-zones", Verdict: "skipped", Note: "one rack"}, {ID: "nodes-count", Verdict: "not-checked", Note: "the Kubernetes API"}}}
+	seen := &status.Audit{Results: []status.AuditResult{
+		{ID: "nodes-zones", Verdict: "skipped", Note: "one rack"},
+		{ID: "nodes-count", Verdict: "not-checked", Note: "the Kubernetes API"},
+	}}
 	_, err := new(Worker).concludeAudit(seen)
 	if !errors.Is(err, fail.ErrFindings) || !strings.HasSuffix(err.Error(), "for example, one check needs the Kubernetes API") {
 		t.Errorf("got %v", err)

@@ -112,7 +112,8 @@ func TestReportsDatedInTheFuture(t *testing.T) {
 		w.mustDo(jobname.VerifySample, slot)
 		w.mustDo(jobname.Rehearse, slot)
 	}
-	if got, want := w.reports("local", id), []string{"rehearsal.json", "verification.json", "rehearsal.json", "stored-verification.json"}; !reflect.DeepEqual(got, want) {
+	got, want := w.reports("local", id), []string{"rehearsal.json", "verification.json", "rehearsal.json", "stored-verification.json"}
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("reports %q, want %q", got, want)
 	}
 

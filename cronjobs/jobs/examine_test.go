@@ -221,7 +221,8 @@ func TestRehearse(t *testing.T) {
 	}
 
 	w.flip(w.file("local", ids[1], "db.zst"))
-	if _, err := w.do(jobname.Rehearse, w.slot()); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "store local: backup "+ids[1]) {
+	_, err = w.do(jobname.Rehearse, w.slot())
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "store local: backup "+ids[1]) {
 		t.Errorf("damaged: %v", err)
 	}
 	if again := w.reports("s3", ids[1]); len(again) != 2 {

@@ -214,7 +214,8 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 	wait.Until(w, "two backups were read, and the third hangs", func(context.Context) error {
 		all := 0
 		asked.Range(func(any, any) bool { all++; return true })
-		return wait.That(all == len(ids) && len(w.stores.reads) == 1, "%d of %d were requested, and %d reads are in progress", all, len(ids), len(w.stores.reads))
+		return wait.That(all == len(ids) && len(w.stores.reads) == 1, "%d of %d were requested, and %d reads are in progress",
+			all, len(ids), len(w.stores.reads))
 	})
 
 	cancel()
@@ -337,7 +338,8 @@ func TestNoManifestAfterTerm(t *testing.T) {
 	w.config.Stores = both[:1]
 	w.mustDo(jobname.Snapshot, slot)
 	w.config.Stores = both
-	if _, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, passive)); !errors.Is(err, errPassive) || errors.Is(err, fail.ErrVerification) {
+	_, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, passive))
+	if !errors.Is(err, errPassive) || errors.Is(err, fail.ErrVerification) {
 		t.Errorf("copy: %v", err)
 	}
 	if n := len(w.ids("local")); n != 0 {

@@ -71,7 +71,8 @@ func TestFilesOfTheHost(t *testing.T) {
 	w.flip(w.file("local", newest.ID, newest.Files.Name))
 	slot = w.slot()
 	for range 2 {
-		if _, err := w.do(jobname.VerifySample, slot); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "backup "+newest.ID+": files: ") {
+		_, err := w.do(jobname.VerifySample, slot)
+		if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "backup "+newest.ID+": files: ") {
 			t.Errorf("damaged files: %v", err)
 		}
 	}

@@ -71,7 +71,13 @@ func TestRepliesWithoutHeader(t *testing.T) {
 	if id, err := w.worker().SaveEmergency(t.Context()); err == nil {
 		t.Errorf("an emergency backup: %s", id)
 	}
-	r := NewRegistry(w.config, RegistryOptions{Instance: "cp-1", LeaseDuration: testLease, RetryPeriod: testRetry, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	r := NewRegistry(w.config, RegistryOptions{
+		Instance:      "cp-1",
+		LeaseDuration: testLease,
+		RetryPeriod:   testRetry,
+		Now:           time.Now,
+		Log:           slog.New(slog.DiscardHandler),
+	})
 	defer r.Close()
 	if a, err := r.Attending(t.Context()); err == nil && len(a.Instances) > 0 {
 		t.Errorf("attendance: %+v", a)

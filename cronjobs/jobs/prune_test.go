@@ -54,7 +54,8 @@ func TestPruneAsksBeforeEachRemoval(t *testing.T) {
 	}
 	for _, store := range []string{"s3", "local"} {
 		for _, id := range ids[:2] {
-			if want := `msg="a backup was removed" cluster=production store=` + store + ` id=` + id + ` reason="`; strings.Count(w.log.String(), want) != 1 {
+			want := `msg="a backup was removed" cluster=production store=` + store + ` id=` + id + ` reason="`
+			if strings.Count(w.log.String(), want) != 1 {
 				t.Errorf("the log does not contain %q exactly once:\n%s", want, &w.log)
 			}
 		}
@@ -78,7 +79,10 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 	lineage := w.backups("local")[0].Cluster.Lineage
 	old := filepath.Join(w.dirs["local"], "production", lineage, "snapshots", "20261101T000000Z-r9-0000")
 	w.must(os.MkdirAll(old, 0o700))
-	for _, name := range []string{filepath.Join(old, "db.zst"), filepath.Join(w.dirs["local"], "production", "jobs", "verify-sample", ".AAAAAAAAAAAAAAAAAAAAAAAAA2.tmp")} {
+	for _, name := range []string{
+		filepath.Join(old, "db.zst"),
+		filepath.Join(w.dirs["local"], "production", "jobs", "verify-sample", ".AAAAAAAAAAAAAAAAAAAAAAAAA2.tmp"),
+	} {
 		w.must(os.WriteFile(name, []byte("half"), 0o600))
 		w.must(os.Chtimes(name, time.Now().Add(-48*time.Hour), time.Now().Add(-48*time.Hour)))
 	}
@@ -127,7 +131,8 @@ func TestPruneKeepsOtherLineages(t *testing.T) {
 	w.must(os.RemoveAll(filepath.Join(w.dirs["local"], "production", lineage)))
 
 	summary := again.mustDo(jobname.Prune, again.slot())
-	if want := "s3: 2 backups removed, 2 left, 3 backups of the lineage " + lineage + " not touched; local: 2 backups removed, 2 left"; summary != want {
+	want := "s3: 2 backups removed, 2 left, 3 backups of the lineage " + lineage + " not touched; local: 2 backups removed, 2 left"
+	if summary != want {
 		t.Errorf("summary %q, want %q", summary, want)
 	}
 	if got, want := again.ids("s3"), slices.Concat(before, after[2:]); !reflect.DeepEqual(got, want) {

@@ -71,7 +71,8 @@ func (w *world) replaceLast() {
 	}
 
 	id := w.memberID(last)
-	w.retried("a member can be removed", func(ctx context.Context) error { // etcd requires that all members have been connected for some seconds
+	// etcd requires that all members have been connected for some seconds
+	w.retried("a member can be removed", func(ctx context.Context) error {
 		return second(w.client.MemberRemove(ctx, id))
 	})
 	w.cluster.KillMember(old)

@@ -28,7 +28,13 @@ const (
 )
 
 func (w *world) registry(instance string) *Registry {
-	r := NewRegistry(w.config, RegistryOptions{Instance: instance, LeaseDuration: longLease, RetryPeriod: longRetry, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	r := NewRegistry(w.config, RegistryOptions{
+		Instance:      instance,
+		LeaseDuration: longLease,
+		RetryPeriod:   longRetry,
+		Now:           time.Now,
+		Log:           slog.New(slog.DiscardHandler),
+	})
 	w.Cleanup(func() { r.Close() })
 	return r
 }

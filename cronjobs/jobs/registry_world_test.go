@@ -105,14 +105,25 @@ type instance struct {
 // instance starts an instance on the host of a member.
 func (w *world) instance(name string, member int) *instance {
 	w.Helper()
-	p := participant{Name: name, Cluster: w.config, Lease: testLease, RenewDeadline: testRenew, RetryPeriod: testRetry, BetweenAct: 20 * time.Millisecond}
+	p := participant{
+		Name:          name,
+		Cluster:       w.config,
+		Lease:         testLease,
+		RenewDeadline: testRenew,
+		RetryPeriod:   testRetry,
+		BetweenAct:    20 * time.Millisecond,
+	}
 	p.Cluster.Local = w.cluster.Members[member].ClientURL
 	data, err := json.Marshal(p)
 	w.must(err)
 	file := filepath.Join(w.TempDir(), name+".json")
 	w.must(os.WriteFile(file, data, 0o600))
 
-	i := &instance{name: name, process: exec.CommandContext(w.Context(), etcdtest.Command(w)[0], instanceCommand, file), read: make(chan struct{})}
+	i := &instance{
+		name:    name,
+		process: exec.CommandContext(w.Context(), etcdtest.Command(w)[0], instanceCommand, file),
+		read:    make(chan struct{}),
+	}
 	i.process.Stderr = os.Stderr
 	i.input, err = i.process.StdinPipe()
 	w.must(err)

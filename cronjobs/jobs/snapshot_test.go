@@ -135,11 +135,13 @@ func TestDamagedBackupIsNotCopied(t *testing.T) {
 	w.flip(w.file("first", id, "db.zst"))
 
 	w.config.Stores = all[:3]
-	if summary := w.mustDo(jobname.Snapshot, slot); !strings.HasPrefix(summary, id+", ") || !strings.Contains(summary, "in first, second and late,") {
+	if summary := w.mustDo(jobname.Snapshot, slot); !strings.HasPrefix(summary, id+", ") ||
+		!strings.Contains(summary, "in first, second and late,") {
 		t.Errorf("summary %q", summary)
 	}
 	w.must(w.openStore("late").CheckStored(t.Context(), w.backups("late")[0]))
-	if log := w.log.String(); !strings.Contains(log, `msg="cannot copy a backup" cluster=production from=first to=late`) || strings.Contains(log, "from=second") {
+	log := w.log.String()
+	if !strings.Contains(log, `msg="cannot copy a backup" cluster=production from=first to=late`) || strings.Contains(log, "from=second") {
 		t.Errorf("log:\n%s", log)
 	}
 

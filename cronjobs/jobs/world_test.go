@@ -57,7 +57,13 @@ func (r *random) Read(p []byte) (int, error) {
 // newWorld starts a cluster with some keys, and creates a directory for each store.
 func newWorld(t testing.TB, members int, stores ...string) *world {
 	t.Helper()
-	w := &world{TB: t, stores: NewStores(), dirs: map[string]string{}, spool: t.TempDir(), random: &random{source: rand.NewChaCha8([32]byte{})}}
+	w := &world{
+		TB:     t,
+		stores: NewStores(),
+		dirs:   map[string]string{},
+		spool:  t.TempDir(),
+		random: &random{source: rand.NewChaCha8([32]byte{})},
+	}
 
 	c := etcdtest.Cluster(t, throwaway.Options{Members: members, Token: "jobs", Quota: 64 << 20})
 	w.cluster = c

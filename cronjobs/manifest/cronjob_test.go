@@ -14,10 +14,12 @@ import (
 func TestCronJobNames(t *testing.T) {
 	clusters := []string{
 		"production", "production-eu", "Production", "PRODUCTION", "production.eu", "production_eu", "production-", "7",
-		"a-cluster-with-a-name-that-is-longer-than-any-name-of-a-cronjob-may-be", "a-cluster-with-a-name-that-is-longer-than-any-name-of-a-cronjob-may-bee",
+		"a-cluster-with-a-name-that-is-longer-than-any-name-of-a-cronjob-may-be",
+		"a-cluster-with-a-name-that-is-longer-than-any-name-of-a-cronjob-may-bee",
 	}
 	text := "stores: {s3: {url: 's3://backups/etcd'}}\ndefaults:\n  stores: [s3]\n  keep: {daily: 14}\n" +
-		"  jobs: {snapshot: {schedule: '@hourly'}, verify: {schedule: '@weekly'}, verify-sample: {schedule: '@daily'}, prune: {schedule: '@daily'}}\nclusters:\n"
+		"  jobs: {snapshot: {schedule: '@hourly'}, verify: {schedule: '@weekly'}, verify-sample: " +
+		"{schedule: '@daily'}, prune: {schedule: '@daily'}}\nclusters:\n"
 	for _, c := range clusters {
 		text += "- {name: '" + c + "', endpoints: ['https://192.0.2.21:2379']}\n"
 	}

@@ -46,7 +46,8 @@ clusters:
 			if !slices.Equal(mounted, want) {
 				t.Errorf("%q: %q are mounted read-only, want %q", files, mounted, want)
 			}
-			if secret := at(pod, "volumes", 0, "projected", "sources", 1, "secret", "name"); (secret == "pki") != strings.Contains(files, "secrets/pki") {
+			secret := at(pod, "volumes", 0, "projected", "sources", 1, "secret", "name")
+			if (secret == "pki") != strings.Contains(files, "secrets/pki") {
 				t.Errorf("%q: the Secret %v is mounted", files, secret)
 			}
 		}

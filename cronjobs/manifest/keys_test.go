@@ -60,7 +60,8 @@ func TestEachJobHasItsOwnKeys(t *testing.T) {
 	const (
 		variables = "ON_CALL_URL S3_ACCESS_KEY S3_SECRET_KEY"
 		identity  = "/etc/etcdha/secrets/production-age/identity.txt "
-		client    = "/etc/kubernetes/pki/etcd/ca.crt /etc/kubernetes/pki/etcd/healthcheck-client.crt /etc/kubernetes/pki/etcd/healthcheck-client.key "
+		client    = "/etc/kubernetes/pki/etcd/ca.crt /etc/kubernetes/pki/etcd/healthcheck-client.crt " +
+			"/etc/kubernetes/pki/etcd/healthcheck-client.key "
 	)
 	_, pods := runs(t, "stacked")
 	for job, want := range map[string]string{

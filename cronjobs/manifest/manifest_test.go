@@ -269,8 +269,10 @@ func TestConfigIsKept(t *testing.T) {
 func TestPaths(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "etcdha.yaml")
-	text := "spoolDir: /var/cache/etcdha\nstores: {s3: {url: 's3://backups/etcd'}}\nclusters:\n- {name: c, endpoints: ['https://192.0.2.21:2379'], stores: [s3]," +
-		" tls: {caFile: secrets/c/ca.crt, certFile: " + dir + "/pki/tls.crt, keyFile: " + dir + "/pki/tls.key}, jobs: {snapshot: {schedule: '@hourly'}}}\n"
+	text := "spoolDir: /var/cache/etcdha\nstores: {s3: {url: 's3://backups/etcd'}}\nclusters:\n" +
+		"- {name: c, endpoints: ['https://192.0.2.21:2379'], stores: [s3]," +
+		" tls: {caFile: secrets/c/ca.crt, certFile: " + dir + "/pki/tls.crt, keyFile: " +
+		dir + "/pki/tls.key}, jobs: {snapshot: {schedule: '@hourly'}}}\n"
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,10 @@ func TestDirectoryOnSeveralNodes(t *testing.T) {
 // The example configuration can be rendered as a daemon and as CronJobs.
 func TestExampleIsRendered(t *testing.T) {
 	file, text := read(t, "../../deploy/config.example.yaml")
-	for kind, render := range map[string]func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error){"DaemonSet": manifest.Daemon, "CronJob": manifest.CronJobs} {
+	for kind, render := range map[string]func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error){
+		"DaemonSet": manifest.Daemon,
+		"CronJob":   manifest.CronJobs,
+	} {
 		m, err := render(file, text, manifest.Options{Image: image})
 		if err != nil {
 			t.Errorf("%s: %v", kind, err)

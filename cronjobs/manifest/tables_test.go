@@ -97,7 +97,8 @@ func tables(t *testing.T) string {
 	empty := footprint.Member(0, 0) >> 20
 	content.Memory.Member = linear{empty, footprint.Member(1<<30, 0)>>20 - empty}
 
-	shortest, _ := written(t, "stores: {s: {url: /b}}\nclusters: [{name: c, endpoints: ['https://192.0.2.21:2379'], stores: [s], jobs: {snapshot: {schedule: '@hourly'}}}]\n")
+	shortest, _ := written(t, "stores: {s: {url: /b}}\n"+
+		"clusters: [{name: c, endpoints: ['https://192.0.2.21:2379'], stores: [s], jobs: {snapshot: {schedule: '@hourly'}}}]\n")
 	content.Defaults.Concurrency = shortest.Concurrency
 	content.Defaults.Members = shortest.Clusters[0].Rehearsal.Members
 	content.Defaults.DataDir = datadir.Default

@@ -75,9 +75,12 @@ func healthy(name string) status.Cluster {
 	return status.Cluster{
 		Name: name, Since: ago(2 * time.Hour), Active: "cp-1", Here: true,
 		Jobs: []status.Job{
-			{Name: jobname.Snapshot, Schedule: "0 * * * *", Next: noon.Add(3 * time.Minute), Expected: ago(time.Hour), Last: record(name, jobname.Snapshot, ago(time.Hour))},
-			{Name: jobname.Rehearse, Schedule: "0 3 * * 0", Next: noon.Add(6 * 24 * time.Hour), Expected: ago(8 * 24 * time.Hour), Running: ago(time.Minute), Attempt: 1},
-			{Name: jobname.Health, Schedule: "@every 1m", Next: noon.Add(time.Minute), Expected: ago(time.Minute), Last: record(name, jobname.Health, ago(100*time.Hour))},
+			{Name: jobname.Snapshot, Schedule: "0 * * * *", Next: noon.Add(3 * time.Minute),
+				Expected: ago(time.Hour), Last: record(name, jobname.Snapshot, ago(time.Hour))},
+			{Name: jobname.Rehearse, Schedule: "0 3 * * 0", Next: noon.Add(6 * 24 * time.Hour),
+				Expected: ago(8 * 24 * time.Hour), Running: ago(time.Minute), Attempt: 1},
+			{Name: jobname.Health, Schedule: "@every 1m", Next: noon.Add(time.Minute),
+				Expected: ago(time.Minute), Last: record(name, jobname.Health, ago(100*time.Hour))},
 		},
 		Observation: status.Observation{
 			Observed: ago(30 * time.Second), ID: "cdf818194e3a8c32", Quorum: true, Margin: 1,

@@ -84,7 +84,9 @@ func TestStoreWithoutBackups(t *testing.T) {
 func TestClusterCannotBeOpened(t *testing.T) {
 	w := newWorld(t, healthy("a"))
 	c := w.of()
-	c.Active, c.Here, c.Observation = "", false, status.Observation{Err: "open a.key: no such file", Stores: []status.Store{{Name: "s3"}, {Name: "local"}}}
+	c.Active = ""
+	c.Here = false
+	c.Observation = status.Observation{Err: "open a.key: no such file", Stores: []status.Store{{Name: "s3"}, {Name: "local"}}}
 	w.want("cluster_up", `{cluster="a"} 0`)
 	w.want("backup_overdue", `{cluster="a",store="local"} 1`, `{cluster="a",store="s3"} 1`)
 	w.want("store_up") // unknown
@@ -145,7 +147,9 @@ func TestOldObservation(t *testing.T) {
 	w.want("cluster_has_quorum", `{cluster="a"} 1`)
 	w.want("store_up", `{cluster="a",store="local"} 1`, `{cluster="a",store="s3"} 1`)
 	w.of().Observed, w.of().Stores[0].Read = ago(status.Stale+time.Second), ago(status.Stale+time.Second)
-	for _, gone := range []string{"cluster_up", "cluster_has_quorum", "cluster_quorum_margin", "member_healthy", "member_db_size_bytes", "cluster_alarm"} {
+	for _, gone := range []string{
+		"cluster_up", "cluster_has_quorum", "cluster_quorum_margin", "member_healthy", "member_db_size_bytes", "cluster_alarm",
+	} {
 		w.want(gone)
 	}
 	w.want("store_up", `{cluster="a",store="local"} 1`)
@@ -161,7 +165,8 @@ func TestInvalidNames(t *testing.T) {
 	c := w.of()
 	c.Members[0].Name, c.Members[1].Name = "", "m3"
 	c.Certificates = append(c.Certificates, status.Certificate{Name: "client", Expires: noon.Add(time.Hour)})
-	w.want("member_healthy", `{cluster="a",member="113fa8dca51b8a12"} 1`, `{cluster="a",member="143fa8e1a51b8a1b"} 1`, `{cluster="a",member="153fa8e1a51b8a1c"} 1`)
+	w.want("member_healthy", `{cluster="a",member="113fa8dca51b8a12"} 1`,
+		`{cluster="a",member="143fa8e1a51b8a1b"} 1`, `{cluster="a",member="153fa8e1a51b8a1c"} 1`)
 	w.want("certificate_expiry_timestamp_seconds", `{certificate="client",cluster="a"} 1.77237e+09`)
 
 	c.Members[2].Name = "\xff\n\"}"
@@ -184,14 +189,16 @@ func (w *world) scraped() string {
 
 func TestJobs(t *testing.T) {
 	w := newWorld(t, healthy("a"))
-	w.want("job_next_run_timestamp_seconds", `{cluster="a",job_name="health"} 1.77236646e+09`, `{cluster="a",job_name="rehearse"} 1.7728848e+09`, `{cluster="a",job_name="snapshot"} 1.77236658e+09`)
+	w.want("job_next_run_timestamp_seconds", `{cluster="a",job_name="health"} 1.77236646e+09`,
+		`{cluster="a",job_name="rehearse"} 1.7728848e+09`, `{cluster="a",job_name="snapshot"} 1.77236658e+09`)
 	w.want("job_running", `{cluster="a",job_name="health"} 0`, `{cluster="a",job_name="rehearse"} 1`, `{cluster="a",job_name="snapshot"} 0`)
 	w.want("job_last_run_successful", `{cluster="a",job_name="health"} 1`, `{cluster="a",job_name="snapshot"} 1`)
 	w.want("job_last_run_age_seconds", `{cluster="a",job_name="health"} 359820`, `{cluster="a",job_name="snapshot"} 3420`)
 	w.want("job_last_run_duration_seconds", `{cluster="a",job_name="health"} 120`, `{cluster="a",job_name="snapshot"} 120`)
 	w.want("job_last_success_age_seconds", `{cluster="a",job_name="health"} 359820`, `{cluster="a",job_name="snapshot"} 3420`)
 	w.want("job_overdue", `{cluster="a",job_name="rehearse"} 0`, `{cluster="a",job_name="snapshot"} 0`)
-	w.want("job_expected_timestamp_seconds", `{cluster="a",job_name="health"} 1.77236634e+09`, `{cluster="a",job_name="rehearse"} 1.7716752e+09`, `{cluster="a",job_name="snapshot"} 1.7723628e+09`)
+	w.want("job_expected_timestamp_seconds", `{cluster="a",job_name="health"} 1.77236634e+09`,
+		`{cluster="a",job_name="rehearse"} 1.7716752e+09`, `{cluster="a",job_name="snapshot"} 1.7723628e+09`)
 }
 
 func TestJobIsOverdue(t *testing.T) {
@@ -221,7 +228,8 @@ func TestRunsAreCounted(t *testing.T) {
 	r.Kind, r.Missed = "something with 1234 in it", 0
 	w.Ran(*r)
 
-	w.want("job_missed_slots_total", `{cluster="a",job_name="health"} 0`, `{cluster="a",job_name="rehearse"} 0`, `{cluster="a",job_name="snapshot"} 3`)
+	w.want("job_missed_slots_total", `{cluster="a",job_name="health"} 0`,
+		`{cluster="a",job_name="rehearse"} 0`, `{cluster="a",job_name="snapshot"} 3`)
 	w.want("job_failures_total", `{cluster="a",job_name="snapshot",kind="other"} 1`, `{cluster="a",job_name="snapshot",kind="store"} 1`)
 	w.want("job_runs_total",
 		`{cluster="a",job_name="health",result="failure"} 0`, `{cluster="a",job_name="health",result="success"} 0`,

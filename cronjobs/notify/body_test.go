@@ -17,9 +17,14 @@ func TestTemplates(t *testing.T) {
 	e := failure("a")
 	e.Text, e.Hint = `a: "m1" <!channel> & [x](y)`, "one\ntwo"
 	for template, want := range map[string][]string{
-		"slack":                        {`{"mrkdwn":false,"text":"a: \"m1\" &lt;!channel&gt; &amp; [x](y)\nhint: one\ntwo"}`},
-		"teams":                        {`"contentType":"application/vnd.microsoft.card.adaptive"`, `"text":"a: \"m1\" <!channel> & [x](y)","type":"TextRun"`, `"text":"hint: one\ntwo"`},
-		"alertmanager":                 {`"endsAt":"2026-03-09T12:00:00Z","labels":{"alertname":"EtcdhaEvent","cluster":"a","severity":"critical","subject":"snapshot"},"startsAt":"2026-03-01T12:00:00Z"`},
+		"slack": {`{"mrkdwn":false,"text":"a: \"m1\" &lt;!channel&gt; &amp; [x](y)\nhint: one\ntwo"}`},
+		"teams": {
+			`"contentType":"application/vnd.microsoft.card.adaptive"`,
+			`"text":"a: \"m1\" <!channel> & [x](y)","type":"TextRun"`,
+			`"text":"hint: one\ntwo"`,
+		},
+		"alertmanager": {`"endsAt":"2026-03-09T12:00:00Z","labels":{"alertname":"EtcdhaEvent",` +
+			`"cluster":"a","severity":"critical","subject":"snapshot"},"startsAt":"2026-03-01T12:00:00Z"`},
 		`{"content": {{json .Error}}}`: {`{"content":"no member answers"}`},
 	} {
 		service := newWebhook(t)

@@ -74,7 +74,8 @@ func TestRetries(t *testing.T) {
 	if got := w.clusters(); got != "a a a a a a b" {
 		t.Errorf("received: %s", got)
 	}
-	if diff := cmp.Diff([]time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second}, n.pauses); diff != "" {
+	diff := cmp.Diff([]time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second}, n.pauses)
+	if diff != "" {
 		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
 
@@ -117,7 +118,8 @@ func TestRetryAfter(t *testing.T) {
 	n.start()
 	n.Tell(failure("a"))
 	n.want("chat", "") // two hours are too long, so it is tried earlier
-	if diff := cmp.Diff([]time.Duration{1000 * time.Second, 30 * time.Second, 4 * time.Second, 8 * time.Second, maxPause}, n.pauses); diff != "" {
+	diff := cmp.Diff([]time.Duration{1000 * time.Second, 30 * time.Second, 4 * time.Second, 8 * time.Second, maxPause}, n.pauses)
+	if diff != "" {
 		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
 }

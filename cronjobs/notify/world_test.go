@@ -53,7 +53,11 @@ func (w *webhook) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 }
 
 func (w *webhook) config(name string) config.Webhook {
-	return config.Webhook{Name: name, URL: config.Secret(w.URL + secretPath), Headers: map[string]config.Secret{"Authorization": "Bearer h1dden"}}
+	return config.Webhook{
+		Name:    name,
+		URL:     config.Secret(w.URL + secretPath),
+		Headers: map[string]config.Secret{"Authorization": "Bearer h1dden"},
+	}
 }
 
 // clusters returns the clusters of the received events, one for each request.

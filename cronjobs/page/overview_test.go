@@ -17,7 +17,8 @@ import (
 const fleetTable = "Clusters, the worst first"
 
 func TestFleetOrder(t *testing.T) {
-	f := statustest.Fleet(statustest.Healthy("a"), statustest.In("near quota", "b"), statustest.In("no backup", "c"), statustest.Healthy("d"), statustest.In("alarm", "e"))
+	f := statustest.Fleet(statustest.Healthy("a"), statustest.In("near quota", "b"),
+		statustest.In("no backup", "c"), statustest.Healthy("d"), statustest.In("alarm", "e"))
 	d := get(t, f, "/")
 
 	var names []string
@@ -44,7 +45,8 @@ func TestFleetOrder(t *testing.T) {
 
 func TestFleetSearch(t *testing.T) {
 	d := get(t, statustest.Fleet(statustest.Many(500)...), "/?q=R-04")
-	if rows := d.table(fleetTable); len(rows) != 10 || !strings.Contains(text(first(d.Node, element("main"))), "10 of 500 have “R-04” in their name") {
+	rows := d.table(fleetTable)
+	if len(rows) != 10 || !strings.Contains(text(first(d.Node, element("main"))), "10 of 500 have “R-04” in their name") {
 		t.Errorf("there are %d", len(rows))
 	}
 	box := first(first(d.Node, element("search")), element("input"))
@@ -52,7 +54,8 @@ func TestFleetSearch(t *testing.T) {
 	expect.Equal(t, "value of the search box", attr(box, "value"), "R-04")
 	expect.Equal(t, "name of the search box", attr(box, "name"), "q")
 	expect.Equal(t, "label of the search box", text(label), "Find a cluster by name")
-	if none := get(t, statustest.Fleet(statustest.Many(5)...), "/?q=other"); !strings.Contains(text(none.Node), "0 of 5 have “other” in their name") {
+	none := get(t, statustest.Fleet(statustest.Many(5)...), "/?q=other")
+	if !strings.Contains(text(none.Node), "0 of 5 have “other” in their name") {
 		t.Error("the page does not say that nothing was found")
 	}
 }
@@ -105,7 +108,10 @@ func TestMarkupIsEscaped(t *testing.T) {
 	}
 	c := statustest.In("quorum lost", hostile())
 	c.Active, c.Emergency.Member, c.Emergency.Backup, c.Alarms = hostile(), hostile(), hostile(), []string{hostile()}
-	c.Findings = []status.Finding{{Severity: "critical", Text: hostile(), Remedy: hostile()}, {Severity: "notice", Text: hostile(), Remedy: hostile()}}
+	c.Findings = []status.Finding{
+		{Severity: "critical", Text: hostile(), Remedy: hostile()},
+		{Severity: "notice", Text: hostile(), Remedy: hostile()},
+	}
 	m := &c.Members[1]
 	m.Name, m.Zone, m.Version, m.Err = hostile(), hostile(), hostile(), hostile()
 	s := &c.Stores[0]

@@ -38,7 +38,8 @@ func TestVerdictComesFirst(t *testing.T) {
 			if title := text(first(d.Node, element("title"))); !strings.HasPrefix(title, "production: "+v.Level.String()) {
 				t.Errorf("the title is %q", title)
 			}
-			if icon := attr(first(d.Node, func(e *html.Node) bool { return attr(e, "rel") == "icon" }), "href"); icon != "/"+v.Level.String()+".svg" {
+			icon := attr(first(d.Node, func(e *html.Node) bool { return attr(e, "rel") == "icon" }), "href")
+			if icon != "/"+v.Level.String()+".svg" {
 				t.Errorf("the icon is %q", icon)
 			}
 			if len(v.Causes) == 0 {
@@ -89,8 +90,11 @@ func TestKeyFactsAtTheTopOfThePage(t *testing.T) {
 		"no backup":    {"Can restore to": "nothing no undamaged backup", "Proven": "never by a verification or a rehearsal"},
 		"all damaged":  {"Can restore to": "nothing no undamaged backup"},
 		"never proven": {"Proven": "21 minutes ago verified: the backup of 2026-07-31 14:02 UTC"}, // by its save
-		"quorum lost":  {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local; not encrypted", "Can lose": "none: quorum is lost checked 20 seconds ago"},
-		"unreachable":  {"Can lose": "not known checked 20 seconds ago"},
+		"quorum lost": {
+			"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local; not encrypted",
+			"Can lose":       "none: quorum is lost checked 20 seconds ago",
+		},
+		"unreachable": {"Can lose": "not known checked 20 seconds ago"},
 		"store behind": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3; not encrypted",
 			"Proven": "12 hours ago rehearsed: the backup of 2026-07-31 02:02 UTC"},
 	} {
@@ -127,7 +131,8 @@ func TestMembersAreAPictureByZone(t *testing.T) {
 		}
 	}
 
-	if bar := get(t, statustest.Fleet(statustest.In("at quota", "production")), "/").picture("7.8 GiB of 8.0 GiB, 97 %"); !class("danger")(bar) {
+	bar := get(t, statustest.Fleet(statustest.In("at quota", "production")), "/").picture("7.8 GiB of 8.0 GiB, 97 %")
+	if !class("danger")(bar) {
 		t.Error("a full db is not marked")
 	}
 }
@@ -152,7 +157,11 @@ func TestJobs(t *testing.T) {
 
 	rows := get(t, statustest.Fleet(c), "/").table("Jobs, their last and their next run")
 	for i, want := range []map[string]string{
-		0: {"Job": "snapshot 0 * * * * UTC", "Last run": "passed 21 minutes ago 2026-07-31 14:02, took 11 s", "Next run": "running for 3 minutes , try 2 2026-07-31 15:02"},
+		0: {
+			"Job":      "snapshot 0 * * * * UTC",
+			"Last run": "passed 21 minutes ago 2026-07-31 14:02, took 11 s",
+			"Next run": "running for 3 minutes , try 2 2026-07-31 15:02",
+		},
 		1: {"Job": "verify-sample 30 4 * * * UTC", "Result": "9 backups, 2.1 GiB read", "Next run": "in 14 hours 2026-08-01 04:30"},
 		2: {"Last run": "never", "Result": "–"},
 		3: {"Next run": "waiting for its turn 2026-07-31 14:23"},
@@ -172,13 +181,16 @@ func TestJobs(t *testing.T) {
 func TestLastRehearsal(t *testing.T) {
 	d := get(t, statustest.Fleet(statustest.In("rehearsal failed", "production")), "/")
 	got := text(d.region("Last rehearsal"))
-	for _, want := range []string{"failed", "with the backup of 2026-07-31 02:02", "restore 2.31 s", "leases 0.02 s not-comparable: no lease outlives",
-		"keys 0.71 s mismatch: m2 has 41 keys less than the snapshot"} {
+	for _, want := range []string{
+		"failed", "with the backup of 2026-07-31 02:02", "restore 2.31 s", "leases 0.02 s not-comparable: no lease outlives",
+		"keys 0.71 s mismatch: m2 has 41 keys less than the snapshot",
+	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in %q", want, got)
 		}
 	}
-	if got := text(get(t, statustest.Fleet(statustest.In("never proven", "production")), "/").region("Last rehearsal")); !strings.Contains(got, "No backup was rehearsed yet") {
+	if got := text(get(t, statustest.Fleet(statustest.In("never proven", "production")),
+		"/").region("Last rehearsal")); !strings.Contains(got, "No backup was rehearsed yet") {
 		t.Errorf("it is %q", got)
 	}
 }
@@ -210,7 +222,8 @@ func TestRejectedConfiguration(t *testing.T) {
 	f := statustest.Fleet(statustest.Many(3)...)
 	f.Config.Err = "/etc/etcdha/config.yaml:7: unknown key"
 	for _, target := range []string{"/", "/cluster/cluster-001"} {
-		if got := text(get(t, f, target).region("Configuration")); !strings.Contains(got, "was not taken") || !strings.HasSuffix(got, f.Config.Err) {
+		got := text(get(t, f, target).region("Configuration"))
+		if !strings.Contains(got, "was not taken") || !strings.HasSuffix(got, f.Config.Err) {
 			t.Errorf("%s: %q", target, got)
 		}
 	}

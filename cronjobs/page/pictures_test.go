@@ -137,8 +137,14 @@ func TestGapsAreMarked(t *testing.T) {
 			[]string{"no backup for 2 hours, from 2026-07-31 09:02 UTC to 2026-07-31 11:02"}},
 		"two outages": {func(b []status.Backup) []status.Backup {
 			return slices.Delete(slices.Delete(b, len(b)-6, len(b)-3), len(b)-14, len(b)-10)
-		}, []string{"no backup for 5 hours, from 2026-07-31 00:02 UTC to 2026-07-31 05:02", "no backup for 4 hours, from 2026-07-31 08:02 UTC to 2026-07-31 12:02"}},
-		"until now": {func(b []status.Backup) []status.Backup { return b[:len(b)-4] }, []string{"no backup for 4 hours, from 2026-07-31 10:02 UTC"}},
+		}, []string{
+			"no backup for 5 hours, from 2026-07-31 00:02 UTC to 2026-07-31 05:02",
+			"no backup for 4 hours, from 2026-07-31 08:02 UTC to 2026-07-31 12:02",
+		}},
+		"until now": {
+			func(b []status.Backup) []status.Backup { return b[:len(b)-4] },
+			[]string{"no backup for 4 hours, from 2026-07-31 10:02 UTC"},
+		},
 	} {
 		c := statustest.Healthy("production")
 		c.Stores = c.Stores[:1]
@@ -249,7 +255,12 @@ func TestScheduledGapsAreNotMarked(t *testing.T) {
 	now := time.Date(2026, 7, 27, 10, 20, 0, 0, time.UTC) // a Monday
 	var backups []status.Backup
 	for at := slots.Next(now.Add(-14 * 24 * time.Hour)); at.Before(now); at = slots.Next(at) {
-		backups = append(backups, status.Backup{ID: at.String(), Started: at.Add(2 * time.Minute), Finished: at.Add(3 * time.Minute), Rung: status.Listed})
+		backups = append(backups, status.Backup{
+			ID:       at.String(),
+			Started:  at.Add(2 * time.Minute),
+			Finished: at.Add(3 * time.Minute),
+			Rung:     status.Listed,
+		})
 	}
 
 	lanes := func(backups []status.Backup) []string {

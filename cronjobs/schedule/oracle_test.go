@@ -227,7 +227,8 @@ func sameSlots(r *rand.Rand, s schedule.Schedule, want []time.Time, from, to tim
 
 // Every valid schedule has consistent slots in both directions.
 func FuzzParse(f *testing.F) {
-	for _, text := range []string{"30 2 * * *", "*/5 * * * * *", "@every 1h30m", "@every 3w", "0 0 29 2 *", "0 0 31 2 *", "@monthly", "CRON_TZ=x 0", "0-59/7 */2 1,15 jan-dec ?", "TZ=", ",", "@every 1ns", "* * * * 1/99999999999999"} {
+	for _, text := range []string{"30 2 * * *", "*/5 * * * * *", "@every 1h30m", "@every 3w", "0 0 29 2 *", "0 0 31 2 *",
+		"@monthly", "CRON_TZ=x 0", "0-59/7 */2 1,15 jan-dec ?", "TZ=", ",", "@every 1ns", "* * * * 1/99999999999999"} {
 		f.Add(text, int64(1774746000), uint8(0))
 	}
 	f.Fuzz(func(t *testing.T, text string, at int64, where uint8) {

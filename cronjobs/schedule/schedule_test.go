@@ -45,14 +45,14 @@ func TestClockChanges(t *testing.T) {
 			"29 03:00+02"},
 		{"a skipped time and the one after it are one", "0 2,3 * * *", "Europe/Berlin", "2026-03-29T00:00:00+01:00", "2026-03-30T02:30:00+02:00",
 			"29 03:00+02, 30 02:00+02"},
-		{"many times in the repeated hour come once each", "*/20 2 * * *", "Europe/Berlin", "2026-10-25T00:00:00+02:00", "2026-10-25T12:00:00+01:00",
-			"25 02:00+02, 25 02:20+02, 25 02:40+02"},
-		{"an hourly job runs each hour where one is skipped", "15 * * * *", "Europe/Berlin", "2026-03-29T00:30:00+01:00", "2026-03-29T05:00:00+02:00",
-			"29 01:15+01, 29 03:15+02, 29 04:15+02"},
-		{"an hourly job runs in both of the repeated hours", "15 * * * *", "Europe/Berlin", "2026-10-25T01:30:00+02:00", "2026-10-25T04:00:00+01:00",
-			"25 02:15+02, 25 02:15+01, 25 03:15+01"},
-		{"an hourly job begins with the first moment of a new offset", "0 * * * *", "Europe/Berlin", "2026-10-25T01:30:00+02:00", "2026-10-25T03:30:00+01:00",
-			"25 02:00+02, 25 02:00+01, 25 03:00+01"},
+		{"many times in the repeated hour come once each", "*/20 2 * * *", "Europe/Berlin", "2026-10-25T00:00:00+02:00",
+			"2026-10-25T12:00:00+01:00", "25 02:00+02, 25 02:20+02, 25 02:40+02"},
+		{"an hourly job runs each hour where one is skipped", "15 * * * *", "Europe/Berlin", "2026-03-29T00:30:00+01:00",
+			"2026-03-29T05:00:00+02:00", "29 01:15+01, 29 03:15+02, 29 04:15+02"},
+		{"an hourly job runs in both of the repeated hours", "15 * * * *", "Europe/Berlin", "2026-10-25T01:30:00+02:00",
+			"2026-10-25T04:00:00+01:00", "25 02:15+02, 25 02:15+01, 25 03:15+01"},
+		{"an hourly job begins with the first moment of a new offset", "0 * * * *", "Europe/Berlin",
+			"2026-10-25T01:30:00+02:00", "2026-10-25T03:30:00+01:00", "25 02:00+02, 25 02:00+01, 25 03:00+01"},
 		{"every second hour is of the wall clock", "0 */2 * * *", "Europe/Berlin", "2026-10-25T00:30:00+02:00", "2026-10-25T05:00:00+01:00",
 			"25 02:00+02, 25 04:00+01"},
 		{"New York", "30 1,2 * * *", "America/New_York", "2026-03-07T12:00:00-05:00", "2026-03-09T02:00:00-04:00",
@@ -65,10 +65,10 @@ func TestClockChanges(t *testing.T) {
 			"24 01:00+03, 25 00:00+03"},
 		{"Havana repeats midnight", "@daily", "America/Havana", "2026-10-31T12:00:00-04:00", "2026-11-02T12:00:00-05:00",
 			"01 00:00-04, 02 00:00-05"},
-		{"a day goes on after the next has begun, which has begun", "59 23 * * *", "America/St_Johns", "2010-11-06T12:00:00-02:30", "2010-11-08T12:00:00-03:30",
-			"06 23:59-0230, 07 23:59-0330"},
-		{"Samoa left a Friday out, and nothing runs twice on the Saturday", "0 0 * * *", "Pacific/Apia", "2011-12-29T01:00:00-10:00", "2012-01-01T12:00:00+14:00",
-			"31 00:00+14, 01 00:00+14"},
+		{"a day goes on after the next has begun, which has begun", "59 23 * * *", "America/St_Johns",
+			"2010-11-06T12:00:00-02:30", "2010-11-08T12:00:00-03:30", "06 23:59-0230, 07 23:59-0330"},
+		{"Samoa left a Friday out, and nothing runs twice on the Saturday", "0 0 * * *", "Pacific/Apia",
+			"2011-12-29T01:00:00-10:00", "2012-01-01T12:00:00+14:00", "31 00:00+14, 01 00:00+14"},
 		{"what Samoa missed on the Friday is at its end", "0 0 * * fri", "Pacific/Apia", "2011-12-29T01:00:00-10:00", "2012-01-06T12:00:00+14:00",
 			"31 00:00+14, 06 00:00+14"},
 	} {
@@ -170,7 +170,13 @@ func TestBetween(t *testing.T) {
 		most  int
 		want  int
 	}{
-		{0, 10, 0}, {-5 * time.Hour, 10, 0}, {time.Hour, 10, 0}, {time.Hour + 1, 10, 1}, {5 * time.Hour, 10, 4}, {100 * time.Hour, 10, 10}, {5 * time.Hour, 0, 0},
+		{0, 10, 0},
+		{-5 * time.Hour, 10, 0},
+		{time.Hour, 10, 0},
+		{time.Hour + 1, 10, 1},
+		{5 * time.Hour, 10, 4},
+		{100 * time.Hour, 10, 10},
+		{5 * time.Hour, 0, 0},
 	} {
 		if got := s.Between(at, at.Add(c.until), c.most); got != c.want {
 			t.Errorf("%d slots within %v, want %d", got, c.until, c.want)
@@ -281,13 +287,20 @@ func TestWrongSchedules(t *testing.T) {
 func TestParseDuration(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"90s": 90 * time.Second, "5m": 5 * time.Minute, "1h30m": 90 * time.Minute, "1d": 24 * time.Hour, "2w": 14 * 24 * time.Hour,
-		"1w2d3h4m5s": 9*24*time.Hour + 3*time.Hour + 4*time.Minute + 5*time.Second, "1.5h": 90 * time.Minute, "250ms": 250 * time.Millisecond, "0s": 0, "0": 0, "0d": 0,
+		"1w2d3h4m5s": 9*24*time.Hour + 3*time.Hour + 4*time.Minute + 5*time.Second,
+		"1.5h":       90 * time.Minute,
+		"250ms":      250 * time.Millisecond,
+		"0s":         0,
+		"0":          0,
+		"0d":         0,
 	} {
 		if got, err := schedule.ParseDuration(text); err != nil || got != want {
 			t.Errorf("%q is %v (%v), want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "5", "m", "d", "1d2w", "1h1d", "1y", "-5m", "+5m", "1d-5m", "1d ", " 1d", "1d1d", "200000000000w", "inf"} {
+	for _, text := range []string{
+		"", "5", "m", "d", "1d2w", "1h1d", "1y", "-5m", "+5m", "1d-5m", "1d ", " 1d", "1d1d", "200000000000w", "inf",
+	} {
 		if got, err := schedule.ParseDuration(text); err == nil || fail.Hint(err) == "" {
 			t.Errorf("%q is %v (%v), with hint %q", text, got, err, fail.Hint(err))
 		}

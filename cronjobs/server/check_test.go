@@ -27,11 +27,14 @@ func TestCheck(t *testing.T) {
 		config config.Server
 		want   []string
 	}{
-		"no files":                       {config.Server{Listen: loopback}, nil},
-		"all files":                      {config.Server{CertFile: certFile, KeyFile: keyFile, ClientCAFile: other, TokenFile: s.file("token", "t0ken")}, nil},
-		"no pair":                        {config.Server{CertFile: none, KeyFile: none}, []string{"server.certFile: " + absent, "server.keyFile: " + absent}},
-		"no key":                         {config.Server{CertFile: certFile, KeyFile: none}, []string{"server.keyFile: " + absent}},
-		"the key of another certificate": {config.Server{CertFile: other, KeyFile: keyFile}, []string{"server.certFile: read the server's certificate: tls: private key"}},
+		"no files":  {config.Server{Listen: loopback}, nil},
+		"all files": {config.Server{CertFile: certFile, KeyFile: keyFile, ClientCAFile: other, TokenFile: s.file("token", "t0ken")}, nil},
+		"no pair":   {config.Server{CertFile: none, KeyFile: none}, []string{"server.certFile: " + absent, "server.keyFile: " + absent}},
+		"no key":    {config.Server{CertFile: certFile, KeyFile: none}, []string{"server.keyFile: " + absent}},
+		"the key of another certificate": {
+			config.Server{CertFile: other, KeyFile: keyFile},
+			[]string{"server.certFile: read the server's certificate: tls: private key"},
+		},
 		"no CA, no token": {config.Server{ClientCAFile: keyFile, TokenFile: empty},
 			[]string{"server.clientCAFile: read the client CA: the file has no certificate; it contains: private key",
 				"server.tokenFile: cannot read the token: the first line of the file is empty"}},

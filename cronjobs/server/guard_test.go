@@ -42,7 +42,8 @@ func TestToken(t *testing.T) {
 
 	for name, change := range map[string]func(*http.Request){
 		"another": bearer("t0ken"), "none": bearer(""), "longer": bearer("t0ken: of this one"), "as a name": basic("t0ken: of this", ""),
-		"another password": basic("admin", "t0ken"), "another scheme": func(r *http.Request) { r.Header.Set("Authorization", "Digest t0ken: of this") },
+		"another password": basic("admin", "t0ken"),
+		"another scheme":   func(r *http.Request) { r.Header.Set("Authorization", "Digest t0ken: of this") },
 	} {
 		if got := s.ask("/", change); got.code != http.StatusUnauthorized {
 			t.Errorf("%s: %d", name, got.code)
@@ -222,7 +223,8 @@ func TestScriptsGetNoPasswordPrompt(t *testing.T) {
 		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 		r.Header.Set("Sec-Fetch-Dest", dest)
 		g.wrap(http.NotFoundHandler()).ServeHTTP(w, r)
-		if got := strings.Contains(strings.Join(w.Header().Values("WWW-Authenticate"), ", "), "Basic"); w.Code != http.StatusUnauthorized || got != asked {
+		got := strings.Contains(strings.Join(w.Header().Values("WWW-Authenticate"), ", "), "Basic")
+		if w.Code != http.StatusUnauthorized || got != asked {
 			t.Errorf("%q: %d, asked for a password: %v", dest, w.Code, got)
 		}
 	}

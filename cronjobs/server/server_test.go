@@ -70,7 +70,9 @@ func TestForeignNamesAreRefusedOnLoopback(t *testing.T) {
 		}
 	}
 
-	for _, host := range []string{"localhost", "LOCALHOST:" + port, "localhost.", "page.localhost", "127.0.0.1", "[::1]", "[::1]:" + port, "192.0.2.1"} {
+	for _, host := range []string{
+		"localhost", "LOCALHOST:" + port, "localhost.", "page.localhost", "127.0.0.1", "[::1]", "[::1]:" + port, "192.0.2.1",
+	} {
 		if got := s.ask("/", as(host)); got.code != http.StatusOK {
 			t.Errorf("%s: %d %q", host, got.code, got.body)
 		}
@@ -169,9 +171,11 @@ func TestSocket(t *testing.T) {
 		t.Fatalf("socket: %v, %v", info, err)
 	}
 
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", path)
-	}}}
+	client := &http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return (&net.Dialer{}).DialContext(ctx, "unix", path)
+		}},
+	}
 	r, err := client.Get("http://etcdha/metrics")
 	if err != nil {
 		t.Fatal(err)
