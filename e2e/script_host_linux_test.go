@@ -93,8 +93,8 @@ func runOnHosts(t *testing.T, dir, target string) {
 			needAll(t, needsOf(t, script)) // go test would not see a skip on the host
 			runtime.LockOSThread()         // the parent-death signal is sent when the thread ends
 			defer runtime.UnlockOSThread()
-			cmd := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-				"sh", "-euc", bootHost, "sh", os.Args[0], "-test.run=^TestHostScripts$", "-host-script="+script)
+			cmd := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child",
+				"--mount-proc", "sh", "-euc", bootHost, "sh", os.Args[0], "-test.run=^TestHostScripts$", "-host-script="+script)
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)

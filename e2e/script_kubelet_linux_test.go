@@ -44,7 +44,8 @@ func cmdKubelet(ts *testscript.TestScript, neg bool, args []string) {
 	c := pod.Spec.Containers[0]
 	path := "PATH=" + ts.Getenv("PATH")
 	ts.Check(ts.Exec("etcd", "--version"))
-	if _, version, _ := strings.Cut(c.Image, ":"); !strings.HasPrefix(ts.ReadFile("stdout"), "etcd Version: "+strings.TrimPrefix(version, "v")+"\n") {
+	_, version, _ := strings.Cut(c.Image, ":")
+	if !strings.HasPrefix(ts.ReadFile("stdout"), "etcd Version: "+strings.TrimPrefix(version, "v")+"\n") {
 		ts.Fatalf("the image is %s, and PATH has\n%s", c.Image, ts.ReadFile("stdout"))
 	}
 

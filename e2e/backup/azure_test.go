@@ -26,7 +26,8 @@ func TestAzure_long(t *testing.T) {
 	typed := func(want string, args ...string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), e2etest.Tool("etcdha"), args...)
-		cmd.Env = append(os.Environ(), "ETCDHA_STORE=azblob://backups/etcd", "ETCDHA_AZBLOB_CA_FILE="+server.CA.File, "ETCDHA_IDENTITY="+keys.Identity,
+		cmd.Env = append(os.Environ(), "ETCDHA_STORE=azblob://backups/etcd",
+			"ETCDHA_AZBLOB_CA_FILE="+server.CA.File, "ETCDHA_IDENTITY="+keys.Identity,
 			"AZURE_STORAGE_KEY=", "AZURE_STORAGE_CONNECTION_STRING=AccountKey="+azblobtest.Key+";BlobEndpoint="+endpoint)
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("%v: %v, want %q\n%s", args, err, want, out)
@@ -53,7 +54,8 @@ func TestAzure_long(t *testing.T) {
 		t.Error("the Secret is not in the restored directory, or not only there")
 	}
 	typed(ids[0], "snapshot", "prune", "--keep-last=1", "--apply")
-	if left := server.Blobs(t, "etcd"); !slices.Equal(e2etest.BackupIDs(t, server.URL("etcd")), ids[1:]) || strings.Contains(strings.Join(left, " "), ids[0]) {
+	left := server.Blobs(t, "etcd")
+	if !slices.Equal(e2etest.BackupIDs(t, server.URL("etcd")), ids[1:]) || strings.Contains(strings.Join(left, " "), ids[0]) {
 		t.Errorf("prune has left %q of %q", left, ids)
 	}
 

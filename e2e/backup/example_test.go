@@ -35,7 +35,9 @@ func TestProgramOfAnotherModule_long(t *testing.T) {
 	if len(ids) != 1 {
 		t.Fatalf("etcdha lists %q, and the program printed:\n%s", ids, out)
 	}
-	if want := fmt.Sprintf("member %s: ok\nbackup %s at revision %d\nrestored revision %[3]d\n", members.Members[0].Name, ids[0], put.Header.Revision); out != want {
+	want := fmt.Sprintf("member %s: ok\nbackup %s at revision %d\nrestored revision %[3]d\n",
+		members.Members[0].Name, ids[0], put.Header.Revision)
+	if out != want {
 		t.Errorf("the program printed\n%sexpected\n%s", out, want)
 	}
 
@@ -45,7 +47,8 @@ func TestProgramOfAnotherModule_long(t *testing.T) {
 
 	address := "http://" + e2etest.FreeAddress(t)
 	e2etest.StartEtcd(t, t.TempDir(), []string{
-		"--data-dir=" + data, "--listen-peer-urls=http://" + e2etest.FreeAddress(t), "--listen-client-urls=" + address, "--advertise-client-urls=" + address,
+		"--data-dir=" + data, "--listen-peer-urls=http://" + e2etest.FreeAddress(t),
+		"--listen-client-urls=" + address, "--advertise-client-urls=" + address,
 	})
 	restored := e2etest.Connect(t, address)
 	e2etest.UntilItServes(t, restored)

@@ -66,7 +66,8 @@ func TestAClonedMemberIsNotCopied(t *testing.T) {
 	dir := t.TempDir()
 	start := func(name string) (url string, etcd *exec.Cmd) {
 		url = "http://" + e2etest.FreeAddress(t)
-		etcd = e2etest.StartEtcd(t, dir, []string{"--data-dir=" + name, "--listen-client-urls=" + url, "--advertise-client-urls=" + url, "--listen-peer-urls=http://" + e2etest.FreeAddress(t)})
+		etcd = e2etest.StartEtcd(t, dir, []string{"--data-dir=" + name, "--listen-client-urls=" + url,
+			"--advertise-client-urls=" + url, "--listen-peer-urls=http://" + e2etest.FreeAddress(t)})
 		e2etest.UntilHealthy(t, url)
 		return url, etcd
 	}
@@ -88,7 +89,8 @@ func TestAClonedMemberIsNotCopied(t *testing.T) {
 	}
 
 	file := filepath.Join(dir, "snapshot.db")
-	_, stderr, code := e2etest.Etcdha(t, "snapshot", "save", file, "--endpoints", url, "--from", "host", "--data-dir", filepath.Join(dir, "clone"))
+	_, stderr, code := e2etest.Etcdha(t, "snapshot", "save", file, "--endpoints", url,
+		"--from", "host", "--data-dir", filepath.Join(dir, "clone"))
 	if code == 0 || !strings.Contains(stderr, "another member is writing") {
 		t.Errorf("exit %d\n%s", code, stderr)
 	}

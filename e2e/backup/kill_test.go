@@ -121,7 +121,8 @@ func (k *killer) report() {
 func verifyAll(t *testing.T, url string, ids []string) {
 	t.Helper()
 	for _, id := range ids {
-		if out := e2etest.MustEtcdha(t, "snapshot", "verify", id, "--store="+url, "--endpoints=127.0.0.1:1"); !strings.Contains(out, "ok    records") {
+		out := e2etest.MustEtcdha(t, "snapshot", "verify", id, "--store="+url, "--endpoints=127.0.0.1:1")
+		if !strings.Contains(out, "ok    records") {
 			t.Fatalf("verify %s:\n%s", id, out)
 		}
 	}

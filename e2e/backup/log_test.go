@@ -22,7 +22,8 @@ type loggedCluster struct {
 
 func startLogged(t *testing.T) *loggedCluster {
 	t.Helper()
-	return &loggedCluster{e2etest.StartCluster(t, "37", 1), t, time.Now().Truncate(time.Second).Add(-10 * time.Minute), e2etest.NewKeyring(t), filepath.Join(t.TempDir(), "backups")}
+	return &loggedCluster{e2etest.StartCluster(t, "37", 1), t, time.Now().Truncate(time.Second).Add(-10 * time.Minute),
+		e2etest.NewKeyring(t), filepath.Join(t.TempDir(), "backups")}
 }
 
 // at returns the time of a minute after the start.
@@ -58,7 +59,8 @@ func (c *loggedCluster) isBackedUp() {
 func (c *loggedCluster) log(since string) (stdout, stderr string) {
 	c.t.Helper()
 	const line = `etcdha=$0 key=$1; shift; "$etcdha" snapshot log "$@" --identity <(cat "$key")`
-	stdout, stderr, code := e2etest.Run(c.t, "bash", e2etest.With([]string{"-c", line, e2etest.Tool("etcdha"), c.keys.Identity, "--since", since, "--store", c.store}, c.Flags()...)...)
+	stdout, stderr, code := e2etest.Run(c.t, "bash",
+		e2etest.With([]string{"-c", line, e2etest.Tool("etcdha"), c.keys.Identity, "--since", since, "--store", c.store}, c.Flags()...)...)
 	if code != 0 {
 		c.t.Fatalf("exit %d of the log since %s:\n%s%s", code, since, stdout, stderr)
 	}
@@ -80,7 +82,8 @@ func TestLogOfSeveralBackups(t *testing.T) {
 	c.isBackedUp()
 
 	stdout, stderr := c.log(c.at(1))
-	if !regexp.MustCompile(`\n\d{4}-\d\d-\d\d \d\d:\d\d:\d\d .* created +namespaces/first *\n\d{4}-.* created +namespaces/second *\n$`).MatchString(stdout) {
+	if !regexp.MustCompile(`\n\d{4}-\d\d-\d\d \d\d:\d\d:\d\d .* created +namespaces/first *\n\d{4}-.* created +namespaces/second *\n$`).
+		MatchString(stdout) {
 		t.Errorf("the log of two backups:\n%s%s", stdout, stderr)
 	}
 }

@@ -43,7 +43,8 @@ func TestFailedSavesLeaveNoPlaintext_long(t *testing.T) {
 	azurite := e2etest.StartAzurite(t)
 	store, spool := filepath.Join(t.TempDir(), "store"), t.TempDir()
 	saveWithin := func(timeout string) []string {
-		return e2etest.With(c.Flags(), "snapshot", "save", "--store="+store, "--store="+proxy.URL("sealed", "x", "timeout="+timeout, "retries=3").String(),
+		return e2etest.With(c.Flags(), "snapshot", "save", "--store="+store,
+			"--store="+proxy.URL("sealed", "x", "timeout="+timeout, "retries=3").String(),
 			"--store="+azurite.URL("x"), "--spool-dir="+spool, "--compress=none", "--encrypt-to="+keys.Recipient)
 	}
 	save := saveWithin("1m")
@@ -58,7 +59,12 @@ func TestFailedSavesLeaveNoPlaintext_long(t *testing.T) {
 		searched += searchNothing(t, places)
 	}
 	writing := func(r *http.Request) bool { return r.Method == http.MethodPut || r.Method == http.MethodPost }
-	for kind, timeout := range map[s3test.Kind]string{s3test.ResetRequest: "1m", s3test.ResetAfter: "1m", s3test.Stall: "5s", s3test.SlowDown: "1m"} {
+	for kind, timeout := range map[s3test.Kind]string{
+		s3test.ResetRequest: "1m",
+		s3test.ResetAfter:   "1m",
+		s3test.Stall:        "5s",
+		s3test.SlowDown:     "1m",
+	} {
 		proxy.Plan(s3test.Fault{Kind: kind, Times: -1, Match: writing})
 		_, stderr, code := e2etest.Etcdha(t, saveWithin(timeout)...)
 		if code != 12 {
@@ -135,7 +141,11 @@ func TestCredentialsAreNotShown_long(t *testing.T) {
 	const wrong = "wrong-and-still-a-secret"
 	azurite := e2etest.StartAzurite(t)
 	wrongSAS := []string{"AZURE_STORAGE_KEY=", "AZURE_STORAGE_SAS_TOKEN=sv=2025-11-05&sr=c&sp=rl&sig=" + wrong}
-	wrongSecret := []string{"AZURE_STORAGE_KEY=", "AZURE_CLIENT_SECRET=" + wrong, "AZURE_AUTHORITY_HOST=" + azblobtest.StartEntra(t, azurite.CA).URL}
+	wrongSecret := []string{
+		"AZURE_STORAGE_KEY=",
+		"AZURE_CLIENT_SECRET=" + wrong,
+		"AZURE_AUTHORITY_HOST=" + azblobtest.StartEntra(t, azurite.CA).URL,
+	}
 
 	for _, trouble := range []struct {
 		name, store string

@@ -32,7 +32,8 @@ func TestPasswordsAreNotShown(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(strings.Join(args, " "), secret, "PASSWORD"), func(t *testing.T) { // the name is part of FILE's path
 			t.Parallel()
-			cmd := exec.Command(e2etest.Tool("etcdha"), e2etest.With(args, "snapshot", "save", filepath.Join(t.TempDir(), "s.db"), "--endpoints="+address, "--dial-timeout=5s", "--command-timeout=5s")...)
+			cmd := exec.Command(e2etest.Tool("etcdha"), e2etest.With(args, "snapshot", "save", filepath.Join(t.TempDir(), "s.db"),
+				"--endpoints="+address, "--dial-timeout=5s", "--command-timeout=5s")...)
 			stderr, err := cmd.StderrPipe()
 			if err != nil {
 				t.Fatal(err)

@@ -114,7 +114,8 @@ func restoredHash(t *testing.T, moment string, source []string) (hash hashKV) {
 // the result.
 func serveWholeLog(t *testing.T, firstBackup string, source []string) {
 	t.Helper()
-	client, _ := e2etest.RestoreAndServe(t, filepath.Join(t.TempDir(), "data"), e2etest.With([]string{"restore", firstBackup, "--rev=95"}, source...)...)
+	client, _ := e2etest.RestoreAndServe(t, filepath.Join(t.TempDir(), "data"),
+		e2etest.With([]string{"restore", firstBackup, "--rev=95"}, source...)...)
 	want := map[string]string{
 		"a": "3", "c": "of a transaction", "counter": "76", "empty": "", "leased/kept": "1",
 		"second": "after the second backup", "last": "of the second capture",
@@ -124,7 +125,8 @@ func serveWholeLog(t *testing.T, firstBackup string, source []string) {
 	}
 
 	live := e2etest.HashAt(t, client, 0)
-	if got, want := (hashKV{int64(live.Hash), live.HashRevision, live.CompactRevision}), capturedMoments[len(capturedMoments)-1].hashKV; got != want {
+	if got, want := (hashKV{int64(live.Hash), live.HashRevision, live.CompactRevision}),
+		capturedMoments[len(capturedMoments)-1].hashKV; got != want {
 		t.Errorf("the member has %+v, and the cluster had %+v", got, want)
 	}
 

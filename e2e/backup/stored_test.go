@@ -123,7 +123,8 @@ clusters:
 
 	for _, job := range []string{"snapshot", "verify", "rehearse", "prune", "defrag"} {
 		wait.Until(t, "the last run of "+job+" is known", func(context.Context) error {
-			return e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"), `etcdha_job_last_run_successful{cluster="production",job_name="`+job+`"} 1`)
+			return e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"),
+				`etcdha_job_last_run_successful{cluster="production",job_name="`+job+`"} 1`)
 		})
 	}
 }

@@ -170,7 +170,8 @@ func openSnapshots(t *testing.T, c *e2etest.Cluster) int {
 	return open
 }
 
-var snapshotMetric = regexp.MustCompile(`(?m)^grpc_server_(started|handled)_total\{(?:grpc_code="(\w+)",)?grpc_method="Snapshot",.*\} (\d+)$`)
+var snapshotMetric = regexp.MustCompile(
+	`(?m)^grpc_server_(started|handled)_total\{(?:grpc_code="(\w+)",)?grpc_method="Snapshot",.*\} (\d+)$`)
 
 // snapshotRequests returns how many snapshot streams the member has started, and how many have ended with each code.
 func snapshotRequests(t *testing.T, c *e2etest.Cluster) map[string]int {

@@ -67,7 +67,8 @@ func provenByMembers(t *testing.T, c *e2etest.Cluster, store string) {
 		t.Fatal(err)
 	}
 	if resp.Hash != m.HashKV.Hash || resp.CompactRevision != m.HashKV.CompactRevision {
-		t.Errorf("HashKV is %d at compact revision %d, the manifest says %d at %d", resp.Hash, resp.CompactRevision, m.HashKV.Hash, m.HashKV.CompactRevision)
+		t.Errorf("HashKV is %d at compact revision %d, the manifest says %d at %d",
+			resp.Hash, resp.CompactRevision, m.HashKV.Hash, m.HashKV.CompactRevision)
 	}
 }
 
@@ -103,15 +104,19 @@ func sameStatusAsEtcdutl(t *testing.T, c *e2etest.Cluster, store string) {
 			t.Errorf("status does not match %q:\n%s", want, text)
 		}
 	}
-	if yaml := e2etest.MustEtcdha(t, "snapshot", "status", file, "-w", "yaml"); !strings.Contains(yaml, "\nauth: true\n") && !strings.HasPrefix(yaml, "auth: true\n") {
+	yaml := e2etest.MustEtcdha(t, "snapshot", "status", file, "-w", "yaml")
+	if !strings.Contains(yaml, "\nauth: true\n") && !strings.HasPrefix(yaml, "auth: true\n") {
 		t.Errorf("status in yaml:\n%s", yaml)
 	}
 }
 
 func rehearsedOnItsVersion(t *testing.T, c *e2etest.Cluster, store string) {
 	t.Helper()
-	out := e2etest.MustEtcdha(t, "restore", "rehearse", "latest", "--kubernetes", "--store", store, "--etcd", e2etest.Tool("etcd"+c.Version+"/etcd"))
-	for _, want := range []string{"ok    boot            all 3", "on all 3", "ok    keys", "ok    write", "ok    bumped content", "ok    bumped write"} {
+	out := e2etest.MustEtcdha(t, "restore", "rehearse", "latest", "--kubernetes",
+		"--store", store, "--etcd", e2etest.Tool("etcd"+c.Version+"/etcd"))
+	for _, want := range []string{
+		"ok    boot            all 3", "on all 3", "ok    keys", "ok    write", "ok    bumped content", "ok    bumped write",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("rehearsal does not say %q:\n%s", want, out)
 		}
@@ -130,7 +135,8 @@ func sameFileAsEtcdctl(t *testing.T, c *e2etest.Cluster) {
 		e2etest.MustEtcdha(t, e2etest.With(flags, "snapshot", "save", ours)...)
 		e2etest.MustRun(t, e2etest.Tool("etcd"+c.Version+"/etcdctl"), e2etest.With(flags, "snapshot", "save", stock)...)
 		describe := func(file string) string {
-			return fmt.Sprintf("%d bytes, %s", len(e2etest.ReadFile(t, file)), e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json"))
+			return fmt.Sprintf("%d bytes, %s",
+				len(e2etest.ReadFile(t, file)), e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json"))
 		}
 		got, want := describe(ours), describe(stock)
 		return wait.That(got == want, "got %swant %s", got, want)

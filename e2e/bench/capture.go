@@ -111,7 +111,8 @@ func (t *tools) startCapture(ctx context.Context, m *member) (*capture, error) {
 }
 
 func printCapture(w io.Writer, o *options, rounds []round) {
-	fmt.Fprintf(w, "\nPuts of 1 KiB by %d writers, in turns of %s; medians of %d rounds.\n\n| puts a second that are offered |", writers, o.turn, len(rounds))
+	fmt.Fprintf(w, "\nPuts of 1 KiB by %d writers, in turns of %s; medians of %d rounds.\n\n| puts a second that are offered |",
+		writers, o.turn, len(rounds))
 	for _, rate := range rates {
 		fmt.Fprintf(w, " %d |", rate)
 	}
@@ -132,7 +133,8 @@ var captureRows = []struct {
 	name string
 	cell cell
 }{
-	{"puts a second, without and with the capture", both("%.0f, %.0f", func(u usage) float64 { return float64(u.load.puts) / u.wall.Seconds() })},
+	{"puts a second, without and with the capture",
+		both("%.0f, %.0f", func(u usage) float64 { return float64(u.load.puts) / u.wall.Seconds() })},
 	{"throughput lost (lowest and highest round)", throughputLost},
 	{"99th percentile of a put, without and with", both("%.0f, %.0f ms", func(u usage) float64 { return 1000 * u.load.latency.Seconds() })},
 	{"CPU of the member for 10,000 puts, without and with", both("%.2f, %.2f s", func(u usage) float64 { return u.forPuts(u.member) })},

@@ -42,7 +42,10 @@ func (s shape) write(ctx context.Context, file string) error {
 	config.Path, config.UnsafeNoFsync, config.BatchInterval = file, true, time.Hour
 	be := backend.New(config)
 	defer be.Close()
-	kv := mvcc.NewStore(log, be, &lease.FakeLessor{}, mvcc.StoreConfig{CompactionBatchLimit: 100_000, CompactionSleepInterval: time.Nanosecond})
+	kv := mvcc.NewStore(log, be, &lease.FakeLessor{}, mvcc.StoreConfig{
+		CompactionBatchLimit:    100_000,
+		CompactionSleepInterval: time.Nanosecond,
+	})
 	defer kv.Close()
 
 	live, share := s.keys, s.keys/sharePart

@@ -44,7 +44,13 @@ type workload struct {
 // writeLog continues a backup that is compacted at its revision, as a capture does.
 func writeLog(ctx context.Context, store storage.Store, b *snapshot.Backup, segments int, o seal.Options) error {
 	log := changelog.Log{Store: store, Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage}
-	w := &workload{backupHash: b.HashKV.Hash, now: b.Finished, revision: b.Revision, compactAt: b.Revision, newest: map[string]*mvccpb.KeyValue{}}
+	w := &workload{
+		backupHash: b.HashKV.Hash,
+		now:        b.Finished,
+		revision:   b.Revision,
+		compactAt:  b.Revision,
+		newest:     map[string]*mvccpb.KeyValue{},
+	}
 	var end changelog.Header
 
 	for n := 1; n <= segments; n++ {
@@ -73,7 +79,13 @@ func (w *workload) segment() (*changelog.Segment, error) {
 		key, object := w.object()
 		raw, objectErr := object.Marshal()
 		wrapped, wrapErr := (&runtime.Unknown{Raw: raw}).Marshal()
-		kv := &mvccpb.KeyValue{Key: []byte(key), Value: append([]byte("k8s\x00"), wrapped...), CreateRevision: w.revision, ModRevision: w.revision, Version: 1}
+		kv := &mvccpb.KeyValue{
+			Key:            []byte(key),
+			Value:          append([]byte("k8s\x00"), wrapped...),
+			CreateRevision: w.revision,
+			ModRevision:    w.revision,
+			Version:        1,
+		}
 		if before := w.newest[key]; before != nil {
 			kv.CreateRevision, kv.Version = before.CreateRevision, before.Version+1
 		}
@@ -93,7 +105,9 @@ func (w *workload) object() (key string, object interface{ Marshal() ([]byte, er
 	n := int(w.revision)
 	meta := func(size int) metav1.ObjectMeta {
 		fields := metav1.NewFieldsV1(string(value(0, n, size)))
-		return metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "bench", Time: &metav1.Time{Time: w.now}, FieldsV1: fields}}}
+		return metav1.ObjectMeta{
+			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "bench", Time: &metav1.Time{Time: w.now}, FieldsV1: fields}},
+		}
 	}
 	switch {
 	case n%720 == 0:

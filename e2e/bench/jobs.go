@@ -162,7 +162,8 @@ func (t *tools) restores() []job {
 	}
 	return []job{
 		{name: etcdhaRestore, steps: []pipeline{{append(append([]string{t.etcdha, "restore"}, flags...), ours)}}, clear: []string{ours}},
-		{name: etcdutlRestore, steps: []pipeline{{append(append([]string{t.etcdutl, "snapshot", "restore"}, flags...), theirs)}}, clear: []string{theirs}},
+		{name: etcdutlRestore, steps: []pipeline{{append(append([]string{t.etcdutl, "snapshot", "restore"}, flags...), theirs)}},
+			clear: []string{theirs}},
 		{name: etcdhaRehearse, steps: []pipeline{{{t.etcdha, "restore", "rehearse", t.snapshot, "--members=3", "-w", "json"}}}},
 	}
 }

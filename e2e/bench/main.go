@@ -88,7 +88,8 @@ func parseFlags(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	keys := flags.Int("keys", 1_000_000, "live keys; the dbs, the log of the replay and the number of backups are scaled alike")
 	flags.IntVar(&o.usual.valueSize, "value-size", 1100, "bytes of each value: a million make a db of 1.5 GiB")
-	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
+	flags.IntVar(&o.large.valueSize, "large-value-size", 5600,
+		"bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
 	flags.StringVar(&o.only, "only", "",

@@ -32,7 +32,11 @@ func TestPipelineFails(t *testing.T) {
 		want []string
 	}{
 		{"first", pipeline{{"sh", "-c", "echo no snapshot >&2; exit 3"}, {"cat"}}, []string{"run sh -c", "exit status 3", "no snapshot"}},
-		{"middle", pipeline{{"yes"}, {"sh", "-c", "echo no recipient >&2; exit 4"}, {"cat"}}, []string{"run yes: signal: broken pipe", "exit status 4", "no recipient"}},
+		{
+			"middle",
+			pipeline{{"yes"}, {"sh", "-c", "echo no recipient >&2; exit 4"}, {"cat"}},
+			[]string{"run yes: signal: broken pipe", "exit status 4", "no recipient"},
+		},
 		{"last", pipeline{{"yes"}, {"false"}}, []string{"run yes: signal: broken pipe", "run false: exit status 1"}},
 		{"never started", pipeline{{"yes"}, {"/nonexistent/age"}, {"cat"}}, []string{"run /nonexistent/age: ", "no such file"}},
 	} {

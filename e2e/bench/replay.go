@@ -104,7 +104,11 @@ func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data s
 		return nil, err
 	}
 
-	_, err = t.run(ctx, nil, job{steps: []pipeline{{{t.s5cmd, "cp", dir + "/", "s3://" + bucket + "/" + prefix + "/"}}}, env: g.env(), clear: []string{dir}})
+	_, err = t.run(ctx, nil, job{
+		steps: []pipeline{{{t.s5cmd, "cp", dir + "/", "s3://" + bucket + "/" + prefix + "/"}}},
+		env:   g.env(),
+		clear: []string{dir},
+	})
 	return b, err
 }
 
@@ -132,6 +136,7 @@ func printReplay(w io.Writer, segments int, jobs []job, rounds []round) {
 		took := func(r round) float64 { return r[j.name].wall.Seconds() }
 		ratio := func(r round) float64 { return took(r) / r[jobs[0].name].wall.Seconds() }
 		cpu := func(r round) float64 { return r[j.name].cpu.Seconds() }
-		fmt.Fprintf(w, "| %s | %.1f s | %.2f | %.1f s | %d MiB |\n", j.name, median(each(rounds, took)), median(each(rounds, ratio)), median(each(rounds, cpu)), peakMemory(rounds, j.name))
+		fmt.Fprintf(w, "| %s | %.1f s | %.2f | %.1f s | %d MiB |\n",
+			j.name, median(each(rounds, took)), median(each(rounds, ratio)), median(each(rounds, cpu)), peakMemory(rounds, j.name))
 	}
 }

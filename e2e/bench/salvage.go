@@ -29,7 +29,11 @@ func (t *tools) measureSalvage(ctx context.Context, w io.Writer) error {
 		m.cluster.Kill()
 		db, out := datadir.In(m.dataDir()).DB, t.path("salvaged.db")
 		salvages := func(name string, args ...string) job {
-			return job{name: name, clear: []string{out}, steps: []pipeline{{append([]string{t.etcdha, "restore", "salvage", "--out", out, m.dataDir()}, args...)}}}
+			return job{
+				name:  name,
+				clear: []string{out},
+				steps: []pipeline{{append([]string{t.etcdha, "restore", "salvage", "--out", out, m.dataDir()}, args...)}},
+			}
 		}
 		rounds := t.o.newRounds()
 		err := t.measure(ctx, rounds, nil, []job{salvages(salvageSound), {name: salvageCopy, steps: copyAndSync(db, out), clear: []string{out}}})
@@ -65,6 +69,7 @@ func printSalvage(w io.Writer, size int64, keys int, rounds []round) {
 	for _, name := range []string{salvageSound, salvageBackup, salvagePartial, salvageCopy} {
 		took := func(r round) float64 { return r[name].wall.Seconds() }
 		ratio := func(r round) float64 { return took(r) / r[salvageCopy].wall.Seconds() }
-		fmt.Fprintf(w, "| %s | %.1f s | %.1f | %d MiB |\n", name, median(each(rounds, took)), median(each(rounds, ratio)), peakMemory(rounds, name))
+		fmt.Fprintf(w, "| %s | %.1f s | %.1f | %d MiB |\n",
+			name, median(each(rounds, took)), median(each(rounds, ratio)), peakMemory(rounds, name))
 	}
 }

@@ -49,21 +49,31 @@ var rows = []row{
 	{"- its limit: `cp` and `sync` of the same file", "`etcdctl snapshot save`", 0, seconds, "s", []string{copyFile}, []string{etcdctlSave}},
 	{"- its limit: `openssl sha256` of the same file", "`etcdctl snapshot save`", 0, seconds, "s", []string{hashFile}, []string{etcdctlSave}},
 	{"CPU of the member for it", "its CPU for etcdctl", 0.02, memberCPU, "s", []string{etcdhaHost}, []string{etcdctlSave}},
-	{"puts that one writer loses over the save", "with etcdctl", 0.12, writesLost, "", []string{etcdhaHostWriter}, []string{etcdctlSaveWriter}},
-	{"- its limit: `cp` and `sync` of the same file", "with etcdctl", 0, writesLost, "", []string{copyFileWriter}, []string{etcdctlSaveWriter}},
+	{"puts that one writer loses over the save", "with etcdctl", 0.12, writesLost,
+		"", []string{etcdhaHostWriter}, []string{etcdctlSaveWriter}},
+	{"- its limit: `cp` and `sync` of the same file", "with etcdctl", 0, writesLost,
+		"", []string{copyFileWriter}, []string{etcdctlSaveWriter}},
 	{"the slowest put of that writer", "with etcdctl", 1, slowestPut, "s", []string{etcdhaHostWriter}, []string{etcdctlSaveWriter}},
-	{"`snapshot save FILE` of a db a quarter as large", "`etcdctl snapshot save`", 0.2, seconds, "s", []string{etcdhaHostSmall}, []string{etcdctlSaveSmall}},
-	{"- its limit: `cp` and `sync` of the same file", "`etcdctl snapshot save`", 0, seconds, "s", []string{copyFileSmall}, []string{etcdctlSaveSmall}},
-	{"- of which the start: `etcdha --version`", "`etcdctl snapshot save`", 0, seconds, "s", []string{etcdhaVersion}, []string{etcdctlSaveSmall}},
-	{"`snapshot save --store DIR`, read back", "`etcdctl snapshot save && etcdutl snapshot status && zstd -1`", 0.3, seconds, "s", []string{etcdhaStore}, []string{etcdctlSave, etcdutlStatus, zstdFile}},
-	{"- its limit: its CPU, spread over all cores", "the same", 0, spreadCPU, "s", []string{etcdhaStore}, []string{etcdctlSave, etcdutlStatus, zstdFile}},
-	{"`snapshot save --store s3 --encrypt-to`, read back", "`etcdctl snapshot save && zstd -1 \\| age \\| s5cmd`", 0.4, seconds, "s", []string{etcdhaS3}, []string{etcdctlSave, zstdAgeS5cmd}},
+	{"`snapshot save FILE` of a db a quarter as large", "`etcdctl snapshot save`", 0.2,
+		seconds, "s", []string{etcdhaHostSmall}, []string{etcdctlSaveSmall}},
+	{"- its limit: `cp` and `sync` of the same file", "`etcdctl snapshot save`", 0,
+		seconds, "s", []string{copyFileSmall}, []string{etcdctlSaveSmall}},
+	{"- of which the start: `etcdha --version`", "`etcdctl snapshot save`", 0,
+		seconds, "s", []string{etcdhaVersion}, []string{etcdctlSaveSmall}},
+	{"`snapshot save --store DIR`, read back", "`etcdctl snapshot save && etcdutl snapshot status && zstd -1`",
+		0.3, seconds, "s", []string{etcdhaStore}, []string{etcdctlSave, etcdutlStatus, zstdFile}},
+	{"- its limit: its CPU, spread over all cores", "the same", 0, spreadCPU, "s",
+		[]string{etcdhaStore}, []string{etcdctlSave, etcdutlStatus, zstdFile}},
+	{"`snapshot save --store s3 --encrypt-to`, read back", "`etcdctl snapshot save && zstd -1 \\| age \\| s5cmd`",
+		0.4, seconds, "s", []string{etcdhaS3}, []string{etcdctlSave, zstdAgeS5cmd}},
 	{"- its limit: its CPU, spread over all cores", "the same", 0, spreadCPU, "s", []string{etcdhaS3}, []string{etcdctlSave, zstdAgeS5cmd}},
-	{"`snapshot save --from stream FILE`, as from another host", "`etcdctl snapshot save`", 0.95, seconds, "s", []string{etcdhaStream}, []string{etcdctlSave}},
+	{"`snapshot save --from stream FILE`, as from another host", "`etcdctl snapshot save`",
+		0.95, seconds, "s", []string{etcdhaStream}, []string{etcdctlSave}},
 	{"CPU of etcdha for it", "CPU of etcdctl", 0.7, clientCPU, "s", []string{etcdhaStream}, []string{etcdctlSave}},
 	{"`snapshot verify`", "`etcdutl snapshot status`", 1, seconds, "s", []string{etcdhaVerify}, []string{etcdutlStatus}},
 	{"`restore`", "`etcdutl snapshot restore`", 0.7, seconds, "s", []string{etcdhaRestore}, []string{etcdutlRestore}},
-	{"`restore rehearse`, three members", "what its etcds need to start and to hash", 1.3, whole, "s", []string{etcdhaRehearse}, []string{etcdhaRehearse}},
+	{"`restore rehearse`, three members", "what its etcds need to start and to hash",
+		1.3, whole, "s", []string{etcdhaRehearse}, []string{etcdhaRehearse}},
 }
 
 // each returns a figure of every round.
@@ -96,7 +106,8 @@ func printBackup(w io.Writer, o *options, rounds []round, large round) {
 		if row.atMost > 0 {
 			goal = fmt.Sprint(row.atMost)
 		}
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %.2f | %s |\n", row.job, amount(median(ours), row.unit), row.beside, amount(median(theirs), row.unit), median(ratios), goal)
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %.2f | %s |\n",
+			row.job, amount(median(ours), row.unit), row.beside, amount(median(theirs), row.unit), median(ratios), goal)
 	}
 	printMemory(w, o, rounds, large)
 }
@@ -117,13 +128,15 @@ const (
 
 // printMemory prints the largest peak of any round.
 func printMemory(w io.Writer, o *options, rounds []round, large round) {
-	fmt.Fprintf(w, "\n| peak of anonymous memory | %.1f GiB | %.1f GiB | at most |\n|---|---|---|---|\n", gibibytes(o.usual.size), gibibytes(o.large.size))
+	fmt.Fprintf(w, "\n| peak of anonymous memory | %.1f GiB | %.1f GiB | at most |\n|---|---|---|---|\n",
+		gibibytes(o.usual.size), gibibytes(o.large.size))
 	for _, job := range []string{etcdhaHost, etcdhaStream, etcdhaStore, etcdhaS3, etcdhaRestore} {
 		bound := boundBase + boundPerKey*o.usual.keys>>20
 		if job == etcdhaS3 {
 			bound = uploadBound
 		}
-		fmt.Fprintf(w, "| `%s` | %d MiB | %d MiB | %d MiB |\n", strings.TrimPrefix(job, "etcdha "), peakMemory(rounds, job), large[job].anon>>20, bound)
+		fmt.Fprintf(w, "| `%s` | %d MiB | %d MiB | %d MiB |\n",
+			strings.TrimPrefix(job, "etcdha "), peakMemory(rounds, job), large[job].anon>>20, bound)
 	}
 }
 

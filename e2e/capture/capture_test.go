@@ -56,8 +56,10 @@ func TestAllDisksBurn(t *testing.T) {
 		t.Errorf("--at gives revision %d, want %d", got.Revision, before)
 	}
 	rev := fmt.Sprint(before)
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "extract", "--rev", rev, "--prefix=/shop/price")...), `put -- "/shop/price" "12"`)
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "rehearse", "latest", "--rev", rev, "--members=1")...), "ok    changes", "Restored and compared", "--rev "+rev)
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "extract", "--rev", rev, "--prefix=/shop/price")...),
+		`put -- "/shop/price" "12"`)
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "rehearse", "latest", "--rev", rev, "--members=1")...),
+		"ok    changes", "Restored and compared", "--rev "+rev)
 	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(last + 100)}, "the change log does not cover that moment")
 	if periods := c.Periods(); len(periods) != 1 || periods[0].Last < last {
 		t.Errorf("periods: %+v", periods)
@@ -142,12 +144,17 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 	again := follow(second)
 	wait.Until(t, "the second standby is made of the new backup", again.Saying("the standby is ready", newest))
 	standbyHas(t, second, last)
-	members := []string{"--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380", "--name=a", "--initial-advertise-peer-urls=http://10.0.0.1:2380"}
+	members := []string{
+		"--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
+		"--name=a",
+		"--initial-advertise-peer-urls=http://10.0.0.1:2380",
+	}
 	data, err := filepath.Glob(filepath.Join(c.Store, "*", "*", "snapshots", newest, "db.*"))
 	if err != nil || len(data) != 1 {
 		t.Fatal(data, err)
 	}
-	plain := e2etest.MustEtcdha(t, c.ReadArgs(e2etest.With(members, "restore", newest, "--rev", fmt.Sprint(last), "--data-dir", t.TempDir())...)...)
+	plain := e2etest.MustEtcdha(t,
+		c.ReadArgs(e2etest.With(members, "restore", newest, "--rev", fmt.Sprint(last), "--data-dir", t.TempDir())...)...)
 	e2etest.MustRun(t, "rm", data[0]) // a restore from the standby does not read it
 	standby, stderr, _ := e2etest.Etcdha(t, c.ReadArgs(e2etest.With(members, "restore", "now", "--data-dir", second)...)...)
 	token := regexp.MustCompile(`token +\S+`)
@@ -286,7 +293,8 @@ func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 	var revisions []int64
 	for i := range 3 {
 		revisions = append(revisions, c.PutStored("/a", fmt.Sprint(i)))
-		if _, err := c.Client.Compact(t.Context(), c.PutStored("/a", "no backup has the one before"), clientv3.WithCompactPhysical()); err != nil {
+		_, err := c.Client.Compact(t.Context(), c.PutStored("/a", "no backup has the one before"), clientv3.WithCompactPhysical())
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.PutStored("/b", "")
@@ -296,7 +304,8 @@ func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 	ids := e2etest.BackupIDs(t, c.Store)
 
 	out := e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...)
-	if left := e2etest.BackupIDs(t, c.Store); fmt.Sprint(left) != fmt.Sprint([]string{ids[0], ids[3]}) || strings.Contains(out, "changes of revisions") {
+	left := e2etest.BackupIDs(t, c.Store)
+	if fmt.Sprint(left) != fmt.Sprint([]string{ids[0], ids[3]}) || strings.Contains(out, "changes of revisions") {
 		t.Errorf("of %v, %v are left\n%s", ids, left, out)
 	}
 	for i, revision := range revisions {

@@ -60,7 +60,8 @@ func TestDamageInALog_long(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.ExpectFailure(10, verify, "log/"+filepath.Base(damage.file), provable(damage.proven))
-		c.ExpectFailure(10, []string{"restore", "--rev", fmt.Sprint(last), "--data-dir", filepath.Join(t.TempDir(), "data")}, provable(damage.proven))
+		c.ExpectFailure(10, []string{"restore", "--rev", fmt.Sprint(last), "--data-dir", filepath.Join(t.TempDir(), "data")},
+			provable(damage.proven))
 		c.ExpectFailure(10, []string{"snapshot", "verify", "--at", then.Format(time.RFC3339Nano)}, "log/"+filepath.Base(damage.file))
 		if got := c.At(damage.proven); got.Revision != damage.proven {
 			t.Errorf("%s: revision %d", name, got.Revision)
@@ -121,7 +122,8 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "data")
-	c.ExpectFailure(10, []string{"restore", "now", "--data-dir", dir}, fmt.Sprintf("HashKV at revision %d is", last), fmt.Sprintf("--rev %d\n", proven))
+	c.ExpectFailure(10, []string{"restore", "now", "--data-dir", dir},
+		fmt.Sprintf("HashKV at revision %d is", last), fmt.Sprintf("--rev %d\n", proven))
 	follower := e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", dir)...)
 	wait.Until(t, "the follower warns", follower.Saying("the standby is not", "HashKV at revision"))
 	if _, stderr, code := e2etest.Etcdha(t, "restore", "now", "--data-dir", dir); code != 10 {
@@ -228,7 +230,12 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	proxy := server.NewProxy(t)
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Store = proxy.URL("changes", "etcd", "retries=1").String()
-	proxy.Plan(faultproxy.Fault{Kind: faultproxy.ResetBefore, Nth: 1, Times: -1, Match: func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") }})
+	proxy.Plan(faultproxy.Fault{
+		Kind:  faultproxy.ResetBefore,
+		Nth:   1,
+		Times: -1,
+		Match: func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") },
+	})
 	refused := e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
 	wait.Until(t, "the capture names its rights", refused.Saying("needs permission to delete objects under"))
 	refused.Kill()
@@ -271,7 +278,8 @@ func TestCaptureWithKeys(t *testing.T) {
 		e2etest.MustRun(t, "openssl", "pkey", "-in", filepath.Join(dir, name), "-pubout", "-out", filepath.Join(dir, name+".pub"))
 	}
 	sealing := c.SealFlags
-	c.SealFlags, c.OpenFlags = e2etest.With(sealing, "--sign-key", filepath.Join(dir, "own")), e2etest.With(c.OpenFlags, "--verify-key", filepath.Join(dir, "own.pub"))
+	c.SealFlags, c.OpenFlags = e2etest.With(sealing, "--sign-key", filepath.Join(dir, "own")), e2etest.With(c.OpenFlags,
+		"--verify-key", filepath.Join(dir, "own.pub"))
 	c.Start()
 	signed := c.Put("/a", "signed", clientv3.WithLease(c.Grant(3600)))
 	c.Stop()

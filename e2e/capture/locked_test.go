@@ -109,7 +109,8 @@ server: {listen: "unix://`+socket+`"}
 	s.tamper(rnd, s.keys(""))
 	_ = d.Cmd.Process.Signal(syscall.SIGCONT)
 	shows("/cluster/default", "locked backups were")
-	if e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"), `etcdha_store_tampered_backups{cluster="default",store="main"} 0`) == nil {
+	if e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"),
+		`etcdha_store_tampered_backups{cluster="default",store="main"} 0`) == nil {
 		t.Error("the metric shows no tampering")
 	}
 	wait.Until(t, "the capture notices it", d.Saying("captured changes were deleted or overwritten"))
@@ -160,7 +161,8 @@ func TestLocksFollowRetention_long(t *testing.T) {
 	s.lockFor("3d")
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	e2etest.WriteFile(t, file, s.config("  extendLocks: true\n  keep: {last: 1}\n  jobs: {prune: {schedule: '@daily'}}\n"))
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "daemon", "--config", file, "--once", "prune", "--leader-elect=false"), "1 backup removed, 2 left, 1 lock extended")
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "daemon", "--config", file, "--once", "prune", "--leader-elect=false"),
+		"1 backup removed, 2 left, 1 lock extended")
 	for i, key := range s.keys("/snapshots/") {
 		object, err := s.server.Client().HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: new("locked"), Key: &key})
 		if isKept := i >= 2; err != nil || time.Until(*object.ObjectLockRetainUntilDate) > 48*time.Hour != isKept {
@@ -173,7 +175,8 @@ func TestLocksFollowRetention_long(t *testing.T) {
 	s.ExpectFailure(0, []string{"snapshot", "copy", pruned, "--deleted", "--to", t.TempDir()}, "1 backup was deleted at ")
 
 	s.tamper(rand.New(rand.NewPCG(3, 0)), s.keys("/snapshots/"))
-	if out := e2etest.MustEtcdha(t, "daemon", "--config", file, "--once", "prune", "--leader-elect=false"); strings.Contains(out, "1 lock extended") {
+	out := e2etest.MustEtcdha(t, "daemon", "--config", file, "--once", "prune", "--leader-elect=false")
+	if strings.Contains(out, "1 lock extended") {
 		t.Errorf("the version of the attacker was locked: %s", out)
 	}
 

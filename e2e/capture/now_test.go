@@ -41,7 +41,11 @@ func TestAFork_long(t *testing.T) {
 	c.ExpectFailure(0, []string{"snapshot", "verify", "now"}, "'now' is NOT the newest state", "--cluster default/"+fork)
 	e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "accept", e2etest.BackupIDs(t, c.Store)[2])...)
 	shared := c.PutStored("/a", "new")
-	for want, moment := range map[string][]string{"good": {"--at", before}, "worse": {"--rev", fmt.Sprint(abandoned)}, "new": {"--rev", fmt.Sprint(shared)}} {
+	for want, moment := range map[string][]string{
+		"good":  {"--at", before},
+		"worse": {"--rev", fmt.Sprint(abandoned)},
+		"new":   {"--rev", fmt.Sprint(shared)},
+	} {
 		if got := c.Get(e2etest.With(moment, c.Flags()...)...).Value(t, "/a"); got != want {
 			t.Errorf("%s has %q, want %q", moment, got, want)
 		}
@@ -87,7 +91,8 @@ func TestNewLineageWithALateClock_long(t *testing.T) {
 	}
 }
 
-// A capture takes a backup when a role is added or its backup is found damaged, and moves to the lineage that a save begins after a damaged manifest.
+// A capture takes a backup when a role is added or its backup is found damaged,
+// and moves to the lineage that a save begins after a damaged manifest.
 func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
@@ -183,7 +188,8 @@ func TestChangesHaveTheTimesOfTheLog(t *testing.T) {
 		Change, Name string
 		To           time.Time
 	}
-	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "log", "--since", before.Format(time.RFC3339Nano), "-w=json")...), &changes)
+	e2etest.Unmarshal(t,
+		e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "log", "--since", before.Format(time.RFC3339Nano), "-w=json")...), &changes)
 
 	if len(changes) != 1 {
 		t.Fatalf("got the changes %+v, want one", changes)
@@ -220,7 +226,8 @@ func TestJobsAndFollowerNoticeUnreadableChanges_long(t *testing.T) {
 	e2etest.WriteFile(t, config, fmt.Sprintf(watchingYAML, page, c.Store, c.EndpointList(), c.TLSKeys(), c.SealFlags[1], c.OpenFlags[1]))
 	once := func(job string, passes bool, want string) {
 		t.Helper()
-		if stdout, stderr, code := e2etest.Etcdha(t, "daemon", "--config", config, "--once", job); (code == 0) != passes || !strings.Contains(stdout+stderr, want) {
+		stdout, stderr, code := e2etest.Etcdha(t, "daemon", "--config", config, "--once", job)
+		if (code == 0) != passes || !strings.Contains(stdout+stderr, want) {
 			t.Errorf("%s: exit %d\n%s%s", job, code, stdout, stderr)
 		}
 	}

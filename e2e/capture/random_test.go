@@ -251,7 +251,8 @@ func (c *changer) moveLeader() {
 			return err
 		}
 		to := list.Members[slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.ID != status.Leader })]
-		if _, stderr, code := e2etest.Run(c.T, e2etest.Tool("etcd37/etcdctl"), e2etest.With(c.Flags(), "move-leader", fmt.Sprintf("%x", to.ID))...); code != 0 {
+		_, stderr, code := e2etest.Run(c.T, e2etest.Tool("etcd37/etcdctl"), e2etest.With(c.Flags(), "move-leader", fmt.Sprintf("%x", to.ID))...)
+		if code != 0 {
 			return errors.New(stderr)
 		}
 		return nil

@@ -32,14 +32,17 @@ func (s *story) promisesOfTheStore() promises {
 	p.addLoss("list --history", asked, history, `would lose at most the last (\S+)\.`, "")
 	for i, d := range s.daemons {
 		// A daemon cannot know that its clock is behind the one that dated the store.
-		p.addLoss(fmt.Sprint("the page of cp", i), time.Now().Add(d.clock), e2etest.GetFromSocket(s.T, d.socket, "/"), `"Would be lost">(\d+) seconds?<`, "s")
-		p.addLoss(fmt.Sprint("the metrics of cp", i), time.Now().Add(d.clock), e2etest.GetFromSocket(s.T, d.socket, "/metrics"), `\netcdha_capture_loss_seconds\S+ (\S+)`, "s")
+		p.addLoss(fmt.Sprint("the page of cp", i), time.Now().Add(d.clock),
+			e2etest.GetFromSocket(s.T, d.socket, "/"), `"Would be lost">(\d+) seconds?<`, "s")
+		p.addLoss(fmt.Sprint("the metrics of cp", i), time.Now().Add(d.clock),
+			e2etest.GetFromSocket(s.T, d.socket, "/metrics"), `\netcdha_capture_loss_seconds\S+ (\S+)`, "s")
 	}
 	return p
 }
 
 func (s *story) promisesOfTheStandby() promises {
-	m := regexp.MustCompile(`\netcdha_standby_complete_timestamp_seconds\S+ (\S+)`).FindStringSubmatch(e2etest.GetFromSocket(s.T, s.follower.socket, "/metrics"))
+	m := regexp.MustCompile(`\netcdha_standby_complete_timestamp_seconds\S+ (\S+)`).
+		FindStringSubmatch(e2etest.GetFromSocket(s.T, s.follower.socket, "/metrics"))
 	if m == nil {
 		return nil
 	}
@@ -87,7 +90,8 @@ func (s *story) judge(from string, p promises, dir string, restore []string) {
 	lost := slices.IndexFunc(s.writes, func(w write) bool { return w.number > restored })
 	for who, until := range p {
 		if lost >= 0 && s.writes[lost].acknowledged.Before(until) {
-			s.T.Fatalf("%s promised write %d, and %s more, which now from %s lacks\n%s%s", who, s.writes[lost].number, until.Sub(s.writes[lost].acknowledged), from, stdout, stderr)
+			s.T.Fatalf("%s promised write %d, and %s more, which now from %s lacks\n%s%s",
+				who, s.writes[lost].number, until.Sub(s.writes[lost].acknowledged), from, stdout, stderr)
 		}
 	}
 }

@@ -96,7 +96,12 @@ clusters:
 )
 
 func newStory(t *testing.T, seed uint64) *story {
-	s := &story{Capture: e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1)), random: rand.New(rand.NewPCG(seed, 0)), server: e2etest.StartS3(t), site: t.TempDir()}
+	s := &story{
+		Capture: e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1)),
+		random:  rand.New(rand.NewPCG(seed, 0)),
+		server:  e2etest.StartS3(t),
+		site:    t.TempDir(),
+	}
 	s.daemons = make([]host, 2)
 	s.server.MakeBucket(t, "changes")
 	s.Store, s.proxy = s.server.URL("changes", "etcd").String(), s.server.NewProxy(t)
@@ -113,7 +118,11 @@ func (s *story) failRequests(share float64) {
 	random := rand.New(rand.NewPCG(s.random.Uint64(), 0)) // the proxy holds its lock while it matches
 	var faults []faultproxy.Fault
 	for _, kind := range faultproxy.Kinds {
-		faults = append(faults, faultproxy.Fault{Kind: kind, Times: -1, Match: func(*http.Request) bool { return random.Float64() < share/float64(len(faultproxy.Kinds)) }})
+		faults = append(faults, faultproxy.Fault{
+			Kind:  kind,
+			Times: -1,
+			Match: func(*http.Request) bool { return random.Float64() < share/float64(len(faultproxy.Kinds)) },
+		})
 	}
 	s.proxy.Plan(faults...)
 }
@@ -165,7 +174,8 @@ func (s *story) restartDaemons() {
 		d := &s.daemons[i]
 		s.restart(d, func() []string {
 			file := filepath.Join(s.T.TempDir(), "config.yaml")
-			e2etest.WriteFile(s.T, file, fmt.Sprintf(storyYAML, d.socket, s.faultyStore(), s.EndpointList(), s.TLSKeys(), s.keys.Recipient, s.keys.Sign, s.keys.Verify))
+			e2etest.WriteFile(s.T, file,
+				fmt.Sprintf(storyYAML, d.socket, s.faultyStore(), s.EndpointList(), s.TLSKeys(), s.keys.Recipient, s.keys.Sign, s.keys.Verify))
 			return e2etest.With([]string{"daemon", "--config", file, "--instance", fmt.Sprint("cp", i)}, e2etest.BriefLease...)
 		})
 	}
@@ -179,7 +189,8 @@ func (s *story) changeKeys() {
 	s.OpenFlags = []string{"--identity", s.keys.Identity, "--verify-key", s.keys.Verify}
 	s.restartDaemons()
 	s.restart(&s.follower, func() []string {
-		return e2etest.With([]string{"restore", "follow", "--data-dir", s.site, "--store", s.faultyStore(), "--listen", "unix://" + s.follower.socket}, s.OpenFlags...)
+		return e2etest.With([]string{"restore", "follow", "--data-dir", s.site, "--store", s.faultyStore(),
+			"--listen", "unix://" + s.follower.socket}, s.OpenFlags...)
 	})
 }
 
@@ -238,7 +249,8 @@ func (s *story) restoreEarlier() {
 	s.untilCaptured()
 	s.trySave()
 	m, restored := s.Members[0], filepath.Join(s.T.TempDir(), "data")
-	e2etest.MustEtcdha(s.T, s.ReadArgs(e2etest.With(s.Flags(), "restore", "--rev", fmt.Sprint(revision), "--bump-revision=1000000000", "--mark-compacted", "--data-dir", restored,
+	e2etest.MustEtcdha(s.T, s.ReadArgs(e2etest.With(s.Flags(), "restore", "--rev", fmt.Sprint(revision),
+		"--bump-revision=1000000000", "--mark-compacted", "--data-dir", restored,
 		"--name", m.Name, "--initial-cluster", s.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL)...)...)
 	s.KillMember(m)
 	e2etest.MustRun(s.T, "rm", "-r", m.DataDir)

@@ -94,7 +94,8 @@ func TestCauses(t *testing.T) {
 			name:  "an apiserver knows a removed member",
 			cause: "etcd-servers: kube-apiserver on cp2 is not using any current etcd member: ",
 			breaks: func() {
-				cp2.write(manifest, regexp.MustCompile(`--etcd-servers=\S+`).ReplaceAllString(apiserver, "--etcd-servers=https://"+cp2.address+"9:2379"))
+				cp2.write(manifest,
+					regexp.MustCompile(`--etcd-servers=\S+`).ReplaceAllString(apiserver, "--etcd-servers=https://"+cp2.address+"9:2379"))
 				s.mirror(cp2)
 			},
 			mend: func(typed func(*host) *command) {
@@ -140,7 +141,9 @@ var guard = map[string]any{
 	"webhooks": []any{map[string]any{
 		"name": "guard.example.com", "admissionReviewVersions": []any{"v1"}, "sideEffects": "None",
 		"clientConfig": map[string]any{"service": map[string]any{"namespace": "default", "name": "guard"}},
-		"rules":        []any{map[string]any{"apiGroups": []any{"*"}, "apiVersions": []any{"*"}, "resources": []any{"*"}, "operations": []any{"*"}}},
+		"rules": []any{
+			map[string]any{"apiGroups": []any{"*"}, "apiVersions": []any{"*"}, "resources": []any{"*"}, "operations": []any{"*"}},
+		},
 	}},
 }
 
@@ -205,7 +208,8 @@ func (s *audited) eventuallyFinds(t *testing.T, when, cause string) (remedy stri
 			return wait.That(strings.HasPrefix(first, cause) && (cause != "" || first == ""), "%q", first)
 		})
 		if err != nil {
-			t.Fatalf("%s: the first finding on %s is not %q: %v\n%v", when, h.name, cause, err, h.run(append([]string{tool("etcdha"), "audit"}, flags...)...))
+			t.Fatalf("%s: the first finding on %s is not %q: %v\n%v",
+				when, h.name, cause, err, h.run(append([]string{tool("etcdha"), "audit"}, flags...)...))
 		}
 	}
 
@@ -227,8 +231,13 @@ func (s *site) crashes(pod string) {
 	s.send(http.MethodPut, "/api/v1/namespaces/kube-system/pods/"+pod+"/status", map[string]any{
 		"metadata": map[string]any{"name": pod, "annotations": map[string]any{"kubernetes.io/config.mirror": "manifest"}},
 		"status": map[string]any{
-			"conditions":        []any{map[string]any{"type": "Ready", "status": "False"}},
-			"containerStatuses": []any{map[string]any{"name": "kube-scheduler", "image": "", "imageID": "", "state": map[string]any{"waiting": map[string]any{"reason": "CrashLoopBackOff"}}}},
+			"conditions": []any{map[string]any{"type": "Ready", "status": "False"}},
+			"containerStatuses": []any{map[string]any{
+				"name":    "kube-scheduler",
+				"image":   "",
+				"imageID": "",
+				"state":   map[string]any{"waiting": map[string]any{"reason": "CrashLoopBackOff"}},
+			}},
 		},
 	})
 }

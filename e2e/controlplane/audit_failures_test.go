@@ -47,8 +47,8 @@ func (s *site) losesLeader(t *testing.T) {
 	}
 }
 
-// fails cuts off a node that has the leader of etcd and those of elected components, until during returns. Each part of the control plane works
-// again within the time that the audit has predicted. On the node itself, an audit has neither quorum nor API.
+// fails cuts off a node that has the leader of etcd and those of elected components, until during returns. Each part of the control plane
+// works again within the time that the audit has predicted. On the node itself, an audit has neither quorum nor API.
 func (s *site) fails(t *testing.T, h *host, during func()) {
 	t.Helper()
 	lb := s.etcds[0]
@@ -111,7 +111,8 @@ func (s *site) writes(name string) error {
 	if err != nil {
 		return err
 	}
-	return wait.That(code == http.StatusCreated || code == http.StatusConflict, "status %d: %s", code, body) // an earlier answer may have been late
+	// an earlier answer may have been late
+	return wait.That(code == http.StatusCreated || code == http.StatusConflict, "status %d: %s", code, body)
 }
 
 // answersAlways returns an error unless a load balancer leads only to apiservers that are ready. Each request has a new connection.

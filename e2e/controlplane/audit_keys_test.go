@@ -31,7 +31,10 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 	}
 	s.awaitAPIServers()
 	s.register(s.cps...)
-	s.create("/api/v1/namespaces/default/secrets", map[string]any{"metadata": map[string]any{"name": "token"}, "data": map[string]any{"token": "c2VjcmV0"}})
+	s.create("/api/v1/namespaces/default/secrets", map[string]any{
+		"metadata": map[string]any{"name": "token"},
+		"data":     map[string]any{"token": "c2VjcmV0"},
+	})
 	sound := func(id string) {
 		t.Helper()
 		want := "ok"
@@ -43,7 +46,8 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 			return wait.That(verdict == want, "it is %q", verdict)
 		})
 	}
-	if found := s.audit(t).findings(); slices.ContainsFunc([]string{"encryption-keys", "service-account-keys", "ca-certificates"}, func(id string) bool { return slices.Contains(found, id) }) {
+	if found := s.audit(t).findings(); slices.ContainsFunc([]string{"encryption-keys", "service-account-keys", "ca-certificates"},
+		func(id string) bool { return slices.Contains(found, id) }) {
 		t.Fatalf("before anything is wrong, the audit finds %v", found)
 	}
 
@@ -79,7 +83,8 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 	cp1.write(proxyCA, ca)
 	sound("ca-certificates")
 
-	slow := e1.start("strace", "-f", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=400000", "-p", fmt.Sprint(e1.pid("etcd")))
+	slow := e1.start("strace", "-f", "-o", "/dev/null", "-e", "trace=fdatasync",
+		"-e", "inject=fdatasync:delay_enter=400000", "-p", fmt.Sprint(e1.pid("etcd")))
 	s.findsFirst(t, "etcd-disks", "member e1 has a slow disk: each write takes 4")
 	slow.signal(unix.SIGTERM)
 	slow.wait()

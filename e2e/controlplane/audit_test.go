@@ -53,7 +53,8 @@ func TestAudit(t *testing.T) {
 	cp1.write(adminConfig, admin)
 
 	s.losesLeader(t)
-	findings = append(findings, "election-changes?") // if the same components lose their leader again, the audit warns of that for some minutes
+	// if the same components lose their leader again, the audit warns of that for some minutes
+	findings = append(findings, "election-changes?")
 	s.finds(t, "a leader has ended", findings)
 
 	apiserver := cp2.read(manifest)
@@ -70,7 +71,8 @@ func TestAudit(t *testing.T) {
 	s.seenWithoutServer(t, cp2)
 	shown := cp1.must(tool("etcdha"), "topology", "--kubeconfig="+superAdmin).stdout
 	for _, want := range []string{
-		`(?m)^  cp1 +ok +(ok|leader) +leader +leader$`, `(?m)^  cp2 +DOWN +(ok|leader) +`, `(?m)^IF THIS FAILS +API +ETCD +CONTROLLERS +SCHEDULER +BACKUPS$`, `(?m)^cp1 +STOPS +`,
+		`(?m)^  cp1 +ok +(ok|leader) +leader +leader$`, `(?m)^  cp2 +DOWN +(ok|leader) +`,
+		`(?m)^IF THIS FAILS +API +ETCD +CONTROLLERS +SCHEDULER +BACKUPS$`, `(?m)^cp1 +STOPS +`,
 		`(?m)^` + e1.address + ` +STOPS +`, // it has the load balancer
 	} {
 		if !regexp.MustCompile(want).MatchString(shown) {
@@ -113,7 +115,8 @@ func (s *site) moveBehind(t *testing.T, lb *host) *command {
 	s.send(http.MethodPut, "/api/v1/namespaces/kube-system/configmaps/kubeadm-config", map[string]any{
 		"metadata": map[string]any{"name": "kubeadm-config"}, "data": map[string]any{"ClusterConfiguration": config},
 	})
-	s.cps[0].must(tool("kubernetes/kubeadm"), "init", "phase", "bootstrap-token", "--config="+kubeadmConfig, "--kubeconfig="+superAdmin) // publishes the address
+	// publishes the address
+	s.cps[0].must(tool("kubernetes/kubeadm"), "init", "phase", "bootstrap-token", "--config="+kubeadmConfig, "--kubeconfig="+superAdmin)
 	lb.leadsTo(t, "6443", "cp1 ok", "cp2 ok")
 	return haproxy
 }
@@ -164,8 +167,8 @@ func agree(t *testing.T, compare func(differ func(format string, args ...any))) 
 	}
 }
 
-// seenWithoutServer runs the audit with a kubeconfig that has the address of an apiserver that is down. The others are found, and every check
-// is made as with the address of the load balancer. On the host of that apiserver, only etcd knows the others.
+// seenWithoutServer runs the audit with a kubeconfig that has the address of an apiserver that is down. The others are found, and every
+// check is made as with the address of the load balancer. On the host of that apiserver, only etcd knows the others.
 func (s *site) seenWithoutServer(t *testing.T, down *host) {
 	t.Helper()
 	const kubeconfig = "/etc/kubernetes/down.conf"

@@ -46,7 +46,14 @@ const apiServer = "https://127.0.0.1:16443"
 func startCluster(t *testing.T, encryption string) *cluster {
 	t.Helper()
 	dir := t.TempDir()
-	etcd, err := throwaway.New(throwaway.Options{Parent: dir, Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "objects", Quota: 1 << 30, Now: time.Now})
+	etcd, err := throwaway.New(throwaway.Options{
+		Parent:  dir,
+		Members: 1,
+		Command: []string{tool("etcd37/etcd")},
+		Token:   "objects",
+		Quota:   1 << 30,
+		Now:     time.Now,
+	})
 	expect.NoError(t, err)
 	t.Cleanup(func() { etcd.Close() })
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
@@ -58,21 +65,24 @@ func startCluster(t *testing.T, encryption string) *cluster {
 		"encryption.yaml": encryption,
 		"tokens":          "lab,admin,1,system:masters\n",
 		"kubeconfig": `{apiVersion: v1, kind: Config, current-context: lab, contexts: [{name: lab, context: {cluster: lab, user: admin}}],
-  users: [{name: admin, user: {token: lab}}], clusters: [{name: lab, cluster: {server: "` + apiServer + `", insecure-skip-tls-verify: true}}]}`,
+  users: [{name: admin, user: {token: lab}}], clusters: [{name: lab, cluster: {server: "` +
+			apiServer + `", insecure-skip-tls-verify: true}}]}`,
 	} {
 		expect.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	_, err = output("openssl", "genrsa", "-out", filepath.Join(dir, "accounts.key"), "2048")
 	expect.NoError(t, err)
 
-	c.start("kube-apiserver", "--etcd-servers="+c.etcd.Endpoints[0], "--etcd-cafile="+c.etcd.CACert, "--etcd-certfile="+c.etcd.Cert, "--etcd-keyfile="+c.etcd.Key,
-		"--bind-address=127.0.0.1", "--advertise-address=192.0.2.1", "--secure-port=16443", "--cert-dir="+dir, "--token-auth-file="+filepath.Join(dir, "tokens"), "--authorization-mode=RBAC",
-		"--service-account-issuer=https://lab", "--service-account-key-file="+filepath.Join(dir, "accounts.key"), "--service-account-signing-key-file="+filepath.Join(dir, "accounts.key"),
+	c.start("kube-apiserver", "--etcd-servers="+c.etcd.Endpoints[0], "--etcd-cafile="+c.etcd.CACert, "--etcd-certfile="+c.etcd.Cert,
+		"--etcd-keyfile="+c.etcd.Key, "--bind-address=127.0.0.1", "--advertise-address=192.0.2.1", "--secure-port=16443", "--cert-dir="+dir,
+		"--token-auth-file="+filepath.Join(dir, "tokens"), "--authorization-mode=RBAC",
+		"--service-account-issuer=https://lab", "--service-account-key-file="+filepath.Join(dir, "accounts.key"),
+		"--service-account-signing-key-file="+filepath.Join(dir, "accounts.key"),
 		"--service-cluster-ip-range=198.18.0.0/16", "--encryption-provider-config="+filepath.Join(dir, "encryption.yaml"))
 	wait.Until(t, "the apiserver is ready", func(context.Context) error { return withOutput(c.try("kubectl", "get", "--raw", "/readyz")) })
 
-	c.start("kube-controller-manager", "--kubeconfig="+filepath.Join(dir, "kubeconfig"), "--bind-address=127.0.0.1", "--secure-port=0", "--leader-elect=true",
-		"--service-account-private-key-file="+filepath.Join(dir, "accounts.key"))
+	c.start("kube-controller-manager", "--kubeconfig="+filepath.Join(dir, "kubeconfig"), "--bind-address=127.0.0.1",
+		"--secure-port=0", "--leader-elect=true", "--service-account-private-key-file="+filepath.Join(dir, "accounts.key"))
 	return c
 }
 
@@ -103,7 +113,8 @@ func (c *cluster) command(name string, args ...string) *exec.Cmd {
 
 // env returns the environment of an operator who is connected to the cluster.
 func (c *cluster) env() []string {
-	return append(os.Environ(), "PATH="+bin+":"+tool("kubernetes")+":"+os.Getenv("PATH"), "HOME="+c.dir, "KUBECONFIG="+filepath.Join(c.dir, "kubeconfig"),
+	return append(os.Environ(), "PATH="+bin+":"+tool("kubernetes")+":"+os.Getenv("PATH"),
+		"HOME="+c.dir, "KUBECONFIG="+filepath.Join(c.dir, "kubeconfig"),
 		"ETCDCTL_ENDPOINTS="+c.etcd.Endpoints[0], "ETCDCTL_CACERT="+c.etcd.CACert, "ETCDCTL_CERT="+c.etcd.Cert, "ETCDCTL_KEY="+c.etcd.Key,
 		"ETCDHA_ENCRYPTION_CONFIG="+filepath.Join(c.dir, "encryption.yaml"))
 }

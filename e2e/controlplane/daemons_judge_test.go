@@ -241,7 +241,8 @@ func (j *judge) noSlotLost() {
 			}
 		}
 		if lost != r.Missed {
-			j.Errorf("between %v and %v, %d slots were missed, but the record has %d: %+v after %+v", before, r.Slot, lost, r.Missed, r, j.snapshots[i])
+			j.Errorf("between %v and %v, %d slots were missed, but the record has %d: %+v after %+v",
+				before, r.Slot, lost, r.Missed, r, j.snapshots[i])
 		}
 		missed += r.Missed
 	}

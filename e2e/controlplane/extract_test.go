@@ -24,7 +24,8 @@ import (
 var (
 	many       = flag.Int("objects", 20, "ConfigMaps beside the objects of every type in TestLostObjectsComeBack")
 	deletedFor = flag.Duration("deleted-for", 0, "time between the deletion of the namespace and the snapshot in TestLostObjectsComeBack")
-	backFor    = flag.Duration("back-for", 0, "time after which TestLostObjectsComeBack looks again whether everything is there, after the garbage collector has")
+	backFor    = flag.Duration("back-for", 0,
+		"time after which TestLostObjectsComeBack looks again whether everything is there, after the garbage collector has")
 )
 
 // A batch job changes and deletes objects of every type, and then a namespace is deleted. Both are undone with the scripts of
@@ -58,7 +59,8 @@ func TestLostObjectsComeBack(t *testing.T) {
 	time.Sleep(*deletedFor)                                                     // not a wait: it is the story
 	deleted := fmt.Sprintf("deleted +namespaces/shop, and %d objects in it", census.logged())
 	revision, _ = c.recover("A deleted namespace", deleted, "NAMESPACE", "shop")
-	c.must("kubectl", "patch", "pv", "disk", "--type=json", "-p", `[{"op": "remove", "path": "/spec/claimRef/uid"}]`) // as docs/objects.md says
+	// as docs/objects.md says
+	c.must("kubectl", "patch", "pv", "disk", "--type=json", "-p", `[{"op": "remove", "path": "/spec/claimRef/uid"}]`)
 	c.areBack(before, everything, revision)
 	if got := c.stdout("etcdha", "snapshot", "extract", "--now", "service/web", "-n", "shop"); !onlyChosenPort(got) {
 		t.Errorf("the chosen node port is not back, or an allocated value is printed:\n%s", got)
@@ -84,7 +86,8 @@ func (c *cluster) editsAreLogged() {
 	c.must("kubectl", "-n", "shop", "label", "deployment", "web", "tier=front")
 	time.Sleep(5 * time.Second) // not a wait: an edit in the same second would be taken for a part of this one
 	c.must("kubectl", "-n", "shop", "label", "deployment", "web", "tier-")
-	c.must("kubectl", "-n", "shop", "scale", "deployment", "web", "--replicas=4") // within the limits of its autoscaler, which would edit it again
+	// within the limits of its autoscaler, which would edit it again
+	c.must("kubectl", "-n", "shop", "scale", "deployment", "web", "--replicas=4")
 	c.waitFor("jsonpath={.status.replicas}=4", "deployment/web")
 	log := c.stdout("etcdha", "snapshot", "log", "--now", "-n", "shop", "--since", "1m")
 	const web = ` changed +deployments.apps/web -n shop`
@@ -99,7 +102,8 @@ func (c *cluster) everyType() (file string) {
 	manifests, err := os.ReadFile("testdata/every-type.yaml")
 	expect.NoError(c.t, err)
 	for i := range *many {
-		manifests = fmt.Appendf(manifests, "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: many-%d, namespace: shop, labels: {half: %q}}, data: {content: %q}}\n",
+		manifests = fmt.Appendf(manifests,
+			"---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: many-%d, namespace: shop, labels: {half: %q}}, data: {content: %q}}\n",
 			i, []string{"first", "second"}[i%2], strings.Repeat("content ", 128))
 	}
 	file = filepath.Join(c.dir, "every-type.yaml")
@@ -111,7 +115,8 @@ func (c *cluster) everyType() (file string) {
 func (c *cluster) badBatchJob(before []served) {
 	c.t.Helper()
 	c.must("kubectl", "-n", "shop", "patch", "deployment", "web", "--type=json", "-p",
-		`[{"op": "replace", "path": "/spec/replicas", "value": 0}, {"op": "add", "path": "/spec/template/spec/containers/0/env", "value": [{"name": "BAD", "value": "1"}]}]`)
+		`[{"op": "replace", "path": "/spec/replicas", "value": 0}, {"op": "add", "path": `+
+			`"/spec/template/spec/containers/0/env", "value": [{"name": "BAD", "value": "1"}]}]`)
 	c.must("kubectl", "-n", "shop", "patch", "service", "web", "-p", `{"spec": {"selector": {"bad": "1"}}}`)
 	c.must("kubectl", "-n", "shop", "label", "configmap", "--selector=half=second", "bad=1")
 	c.must("kubectl", "-n", "shop", "delete", "configmap", "--selector=half=first")
@@ -162,7 +167,8 @@ func (c *cluster) areBack(before []served, everything, revision string) {
 		if revision == "" || slices.ContainsFunc(back, func(b served) bool { return b.kind == o.kind && b.name == o.name }) {
 			continue
 		}
-		if !slices.Contains([]string{"csinode.storage.k8s.io", "csistoragecapacity.storage.k8s.io", "event", "lease.coordination.k8s.io", "node", "resourceslice.resource.k8s.io", "volumeattachment.storage.k8s.io"}, o.kind) {
+		if !slices.Contains([]string{"csinode.storage.k8s.io", "csistoragecapacity.storage.k8s.io", "event", "lease.coordination.k8s.io",
+			"node", "resourceslice.resource.k8s.io", "volumeattachment.storage.k8s.io"}, o.kind) {
 			c.t.Errorf("%s/%s did not come back", o.kind, o.name)
 		}
 		named += c.stdout("etcdha", "snapshot", "extract", filepath.Join(c.dir, "now.db"), "--before", revision, o.kind+"/"+o.name)
@@ -190,7 +196,8 @@ func (c *cluster) census() numbers {
 	c.t.Helper()
 	types := strings.Fields(c.stdout("kubectl", "api-resources", "--namespaced", "--verbs=list", "-o", "name"))
 	types = slices.DeleteFunc(types, func(name string) bool {
-		return slices.Contains([]string{"controllerrevisions.apps", "csistoragecapacities.storage.k8s.io", "events", "events.events.k8s.io", "leases.coordination.k8s.io", "replicasets.apps"}, name)
+		return slices.Contains([]string{"controllerrevisions.apps", "csistoragecapacities.storage.k8s.io",
+			"events", "events.events.k8s.io", "leases.coordination.k8s.io", "replicasets.apps"}, name)
 	})
 	found := make(numbers)
 	for name := range strings.FieldsSeq(c.stdout("kubectl", "-n", "shop", "get", strings.Join(types, ","), "-o", "name")) {
@@ -248,7 +255,9 @@ func (c *cluster) garbageIsCollected() {
 // countsAgree compares the numbers of objects in a snapshot with those of the API.
 func (c *cluster) countsAgree() {
 	c.t.Helper()
-	for _, kind := range []string{"configmaps", "services", "roles.rbac.authorization.k8s.io", "orders.example.com", "endpointslices.discovery.k8s.io"} {
+	for _, kind := range []string{
+		"configmaps", "services", "roles.rbac.authorization.k8s.io", "orders.example.com", "endpointslices.discovery.k8s.io",
+	} {
 		served := strings.Count(c.must("kubectl", "get", kind, "-A", "-o", "name"), "\n")
 		stored := strings.Count(c.stdout("etcdha", "snapshot", "extract", "--now", "--raw", kind), "\n  uid: ")
 		if served != stored || served == 0 {

@@ -38,7 +38,9 @@ const recordedVersion = "v1.30.4"
 
 var (
 	twoServers  = []string{"https://192.0.2.21:2379", "https://192.0.2.22:2379"}
-	fourServers = []string{"https://192.0.2.22:2379", "https://[2001:db8::1]:2379", "https://etcd-3.example.org:2379", "https://192.0.2.24:12379"}
+	fourServers = []string{
+		"https://192.0.2.22:2379", "https://[2001:db8::1]:2379", "https://etcd-3.example.org:2379", "https://192.0.2.24:12379",
+	}
 )
 
 // config returns a configuration in a usual style.

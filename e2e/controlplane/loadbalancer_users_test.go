@@ -35,7 +35,14 @@ type users struct {
 // use begins to use the load balancer at a port of a host, until [users.stop].
 func (s *site) use(lb *host, port string) *users {
 	ctx, cancel := context.WithCancel(s.t.Context())
-	u := &users{client: s.client, address: lb.address + ":" + port, cancel: cancel, written: make(map[string]bool), seen: make(map[string]bool), failed: make(map[string][]string)}
+	u := &users{
+		client:  s.client,
+		address: lb.address + ":" + port,
+		cancel:  cancel,
+		written: make(map[string]bool),
+		seen:    make(map[string]bool),
+		failed:  make(map[string][]string),
+	}
 	u.done.Go(func() { u.write(ctx) })
 	u.done.Go(func() { u.watch(ctx) })
 	s.t.Cleanup(func() { cancel(); u.done.Wait() })
@@ -147,7 +154,8 @@ func (u *users) stop(t *testing.T, stopped int) {
 	u.done.Wait()
 	for client, failed := range u.failed {
 		if len(failed) > stopped {
-			t.Errorf("%s: %d apiservers were stopped, and %d requests of the %s failed:\n%s", u.address, stopped, len(failed), client, strings.Join(failed, "\n"))
+			t.Errorf("%s: %d apiservers were stopped, and %d requests of the %s failed:\n%s",
+				u.address, stopped, len(failed), client, strings.Join(failed, "\n"))
 		}
 	}
 	t.Logf("%s: %d writes, and these requests in flight failed: %q", u.address, len(u.written), u.failed)

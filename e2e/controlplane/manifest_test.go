@@ -49,7 +49,8 @@ func TestManifests(t *testing.T) {
 			k.namespace(t, namespace, security)
 			printed := k.printed(t, namespace, r)
 			for from, text := range map[string]string{"the command": printed, "the chart": k.templated(t, namespace, r)} {
-				if out := k.kubectl(t, "apply", "--dry-run=server", "--validate=strict", "-f", k.file(from, text)); strings.Contains(out.stderr, "Warning") {
+				out := k.kubectl(t, "apply", "--dry-run=server", "--validate=strict", "-f", k.file(from, text))
+				if strings.Contains(out.stderr, "Warning") {
 					t.Errorf("%s: %s", from, out.stderr)
 				}
 			}
@@ -85,9 +86,11 @@ func (k *kubernetes) prunes(t *testing.T) {
 	k.namespace(t, "pruned", "restricted")
 	k.apply(t, k.printed(t, "pruned", rendering{"fleet", []string{"cronjob"}, nil}))
 	all := len(strings.Fields(k.kubectl(t, "-n", "pruned", "get", "cronjobs", "-o", "name").stdout))
-	fewer := k.file("fewer", strings.ReplaceAll(k.h.read(configuration(t, "fleet")), `prune: {schedule: "30 5 * * *"}`, "prune: {schedule: off}"))
+	fewer := k.file("fewer",
+		strings.ReplaceAll(k.h.read(configuration(t, "fleet")), `prune: {schedule: "30 5 * * *"}`, "prune: {schedule: off}"))
 	printed := k.h.etcdha("cronjob", "manifest", "--config="+fewer, "--image="+image, "--namespace=pruned").stdout
-	k.kubectl(t, "apply", "-f", k.file("pruned", printed), "--prune", "-l", "app.kubernetes.io/instance=etcdha", "--prune-allowlist=batch/v1/CronJob")
+	k.kubectl(t, "apply", "-f", k.file("pruned", printed), "--prune",
+		"-l", "app.kubernetes.io/instance=etcdha", "--prune-allowlist=batch/v1/CronJob")
 	left := k.kubectl(t, "-n", "pruned", "get", "cronjobs", "-o", "name").stdout
 	if n := len(strings.Fields(left)); n != all-3 || strings.Contains(left, "-prune\n") {
 		t.Errorf("%d CronJobs for three clusters, of which are left:\n%s", all, left)
@@ -109,7 +112,8 @@ func (k *kubernetes) takesRules(t *testing.T) {
 	}
 	k.h.must("env", "KUBECONFIG="+superAdmin, "PATH="+filepath.Dir(tool("kubernetes/kubectl"))+":/usr/bin:/bin",
 		"sh", "-ec", "cd /etc/kubernetes; { printf"+command)
-	if out := k.kubectl(t, "-n", "kube-system", "get", "prometheusrule", "etcdha", "-o", "jsonpath={.spec.groups[*].rules[*].alert}"); out.stdout == "" {
+	out := k.kubectl(t, "-n", "kube-system", "get", "prometheusrule", "etcdha", "-o", "jsonpath={.spec.groups[*].rules[*].alert}")
+	if out.stdout == "" {
 		t.Error("there are no alerts")
 	}
 }
@@ -161,7 +165,8 @@ func configuration(t *testing.T, name string) string {
 
 func (k *kubernetes) printed(t *testing.T, namespace string, r rendering) string {
 	t.Helper()
-	args := append([]string{r.args[0], "manifest", "--config=" + configuration(t, r.config), "--image=" + image, "--namespace=" + namespace}, r.args[1:]...)
+	args := append([]string{r.args[0], "manifest", "--config=" + configuration(t, r.config), "--image=" + image, "--namespace=" + namespace},
+		r.args[1:]...)
 	return k.h.etcdha(args...).stdout
 }
 

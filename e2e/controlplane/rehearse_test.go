@@ -195,7 +195,8 @@ func (k *original) count() int {
 func (k *original) save(store string) {
 	k.t.Helper()
 	config := k.Config()
-	_, err := output(tool("etcdha"), "snapshot", "save", "--store="+store, "--endpoints="+config.Endpoints[0], "--cacert="+config.CACert, "--cert="+config.Cert, "--key="+config.Key)
+	_, err := output(tool("etcdha"), "snapshot", "save", "--store="+store, "--endpoints="+config.Endpoints[0],
+		"--cacert="+config.CACert, "--cert="+config.Cert, "--key="+config.Key)
 	expect.NoError(k.t, err)
 }
 
@@ -231,7 +232,8 @@ func rehearse(t *testing.T, store, spool string, args ...string) (r rehearsed, s
 
 func rehearsal(store, spool string, args ...string) *exec.Cmd {
 	return exec.Command(tool("etcdha"), append([]string{
-		"restore", "rehearse", "latest", "--store=" + store, "--spool-dir=" + spool, "--members=1", "--kube-apiserver=" + tool("kubernetes/kube-apiserver"),
+		"restore", "rehearse", "latest", "--store=" + store, "--spool-dir=" + spool,
+		"--members=1", "--kube-apiserver=" + tool("kubernetes/kube-apiserver"),
 	}, args...)...)
 }
 
@@ -303,7 +305,9 @@ func (k *original) rehearsedWrongly(t *testing.T, store, keys string) {
 	}{
 		"without the keys": {nil, 2, "the snapshot contains values that kube-apiserver encrypted with aescbc:v1:first",
 			"--encryption-config FILE"},
-		"with other keys":      {[]string{"--encryption-provider-config=" + other}, 1, "list secrets: ", "needs the keys from the time of the backup"},
+		"with other keys": {
+			[]string{"--encryption-provider-config=" + other}, 1, "list secrets: ", "needs the keys from the time of the backup",
+		},
 		"not a kube-apiserver": {[]string{keys, "--kube-apiserver=/bin/false"}, 1, "it has exited", ""},
 	} {
 		before := len(reports(t, store))

@@ -35,7 +35,8 @@ func TestRestoredTwice(t *testing.T) {
 	backups, err := filepath.Glob(filepath.Join(store, "*/*/snapshots/*"))
 	expect.NoError(t, err)
 
-	s.isRestored(t, 0, store, map[string]bool{"kept": true, "harmful": false, "late": false}, "--at="+moment, "--without=configmaps/harmful", "--namespace=default")
+	s.isRestored(t, 0, store, map[string]bool{"kept": true, "harmful": false, "late": false},
+		"--at="+moment, "--without=configmaps/harmful", "--namespace=default")
 	s.etcds[1].putsBack()
 	s.serves(t, map[string]bool{"harmful": true, "late": false})
 	s.isRestored(t, 1, store, map[string]bool{"kept": true, "harmful": true, "late": true}, filepath.Base(backups[0]))
@@ -108,7 +109,8 @@ func (s *site) isRestored(t *testing.T, i int, store string, served map[string]b
 
 	served[lost] = false
 	s.serves(t, served)
-	if _, body, err := s.get(s.cps[0], configMaps+"?watch=1&timeoutSeconds=5&resourceVersion="+seen); err != nil || !strings.Contains(body, `"code":410`) {
+	_, body, err := s.get(s.cps[0], configMaps+"?watch=1&timeoutSeconds=5&resourceVersion="+seen)
+	if err != nil || !strings.Contains(body, `"code":410`) {
 		t.Errorf("restore %d: a watch from revision %s gets %q, %v", i+1, seen, body, err)
 	}
 }
@@ -117,7 +119,8 @@ func (s *site) isRestored(t *testing.T, i int, store string, served map[string]b
 func (s *site) serves(t *testing.T, want map[string]bool) {
 	t.Helper()
 	for name, exists := range want {
-		if code, body := s.answer(t, s.cps[0], http.MethodGet, configMaps+"/"+name, ""); code != map[bool]int{true: http.StatusOK, false: http.StatusNotFound}[exists] {
+		code, body := s.answer(t, s.cps[0], http.MethodGet, configMaps+"/"+name, "")
+		if code != map[bool]int{true: http.StatusOK, false: http.StatusNotFound}[exists] {
 			t.Errorf("%s: status %d, and it should exist: %v; %s", name, code, exists, body)
 		}
 	}

@@ -45,7 +45,8 @@ func TestAlertmanagerAndPings_long(t *testing.T) {
 	e2etest.WriteFile(t, file, fmt.Sprintf(monitoredYAML, alertmanager, store, c.EndpointList(), c.TLSKeys(), monitor.URL))
 	once := func(job string, code int, wantPings int64) {
 		t.Helper()
-		if stdout, stderr, got := e2etest.Etcdha(t, "daemon", "--config="+file, "--leader-elect=false", "--once="+job); got != code || pings.Load() != wantPings {
+		stdout, stderr, got := e2etest.Etcdha(t, "daemon", "--config="+file, "--leader-elect=false", "--once="+job)
+		if got != code || pings.Load() != wantPings {
 			t.Fatalf("%s: exit %d, %d pings\n%s%s", job, got, pings.Load(), stdout, stderr)
 		}
 	}
@@ -86,7 +87,8 @@ func TestADangerOutlastsAlertmanager_long(t *testing.T) {
 	members, endpoints := e2etest.StartWithoutTLS(t, 1) // the short-lived certificates of a test cluster are a danger, too
 	etcd, store, address := members[0], t.TempDir(), e2etest.FreeAddress(t)
 	config := fmt.Sprintf(`{webhooks: [{name: a, url: "http://%s/api/v2/alerts", template: alertmanager}], stores: {s: {url: %q}},
-  clusters: [{name: production, endpoints: [%q], tls: {insecureTransport: true}, stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, endpoints[0])
+  clusters: [{name: production, endpoints: [%q], tls: {insecureTransport: true}, stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`,
+		address, store, endpoints[0])
 	e2etest.MustEtcdha(t, "--endpoints", endpoints[0], "snapshot", "save", "--cluster=production", "--store", store)
 
 	if err := etcd.Process.Kill(); err != nil {
@@ -97,7 +99,8 @@ func TestADangerOutlastsAlertmanager_long(t *testing.T) {
 	untilDanger := func(t *testing.T, alerts func() []alert, want bool) {
 		wait.Until(t, fmt.Sprint("the danger is an alert: ", want), func(context.Context) error {
 			active := alerts()
-			return wait.That(slices.ContainsFunc(active, func(a alert) bool { return a.Labels["subject"] == "danger" }) == want, "active alerts: %v", active)
+			return wait.That(slices.ContainsFunc(active, func(a alert) bool { return a.Labels["subject"] == "danger" }) == want,
+				"active alerts: %v", active)
 		})
 	}
 

@@ -114,7 +114,8 @@ func TestDaemonsCapture_long(t *testing.T) {
 	if loss := second.metric("capture_loss_seconds"); loss < 0 {
 		t.Errorf("capture_loss_seconds: got %v, want 0 or more", loss)
 	}
-	if page := e2etest.GetFromSocket(t, second.socket, "/"); !strings.Contains(page, "up to date") || !strings.Contains(page, `data-label="Holes">none`) {
+	page := e2etest.GetFromSocket(t, second.socket, "/")
+	if !strings.Contains(page, "up to date") || !strings.Contains(page, `data-label="Holes">none`) {
 		t.Errorf("the page:\n%s", page)
 	}
 

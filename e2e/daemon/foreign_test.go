@@ -32,7 +32,12 @@ clusters:
 
 	const name = "talos-2026-12-01T03:00:00Z.snap"
 	for _, upload := range []struct{ size, code int }{{len(db), 0}, {len(db) / 2, 10}} {
-		if _, err := server.Client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("theirs"), Key: new("etcd/" + name), Body: bytes.NewReader(db[:upload.size])}); err != nil {
+		_, err := server.Client().PutObject(t.Context(), &s3.PutObjectInput{
+			Bucket: new("theirs"),
+			Key:    new("etcd/" + name),
+			Body:   bytes.NewReader(db[:upload.size]),
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		stdout, stderr, code := e2etest.Etcdha(t, "daemon", "--config", config, "--once", "verify-foreign")

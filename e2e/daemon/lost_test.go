@@ -44,7 +44,8 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 	wait.Until(t, "the daemon answers", d.Saying("the daemon has started"))
 	shows := func(lost int) func(context.Context) error {
 		return func(context.Context) error {
-			return e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"), fmt.Sprintf(`etcdha_cluster_data_lost{cluster="production"} %d`, lost))
+			return e2etest.HasMetric(e2etest.GetFromSocket(t, socket, "/metrics"),
+				fmt.Sprintf(`etcdha_cluster_data_lost{cluster="production"} %d`, lost))
 		}
 	}
 	in := []string{"--store=" + store, "--cluster=production"}
@@ -56,8 +57,10 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 	pods := countPods(t, c)
 	loseDisk(t, c, nil)
 	after(t, "the daemon reports the loss", shows(1))
-	wait.Until(t, "it names the member, once it has its lock again", d.Saying("level=ERROR", "the cluster has lost its data", "members="+c.Members[0].Name))
-	if page := e2etest.GetFromSocket(t, socket, "/"); !strings.Contains(page, "the cluster has lost its data: "+c.Members[0].Name+" has revision") {
+	wait.Until(t, "it names the member, once it has its lock again",
+		d.Saying("level=ERROR", "the cluster has lost its data", "members="+c.Members[0].Name))
+	page := e2etest.GetFromSocket(t, socket, "/")
+	if !strings.Contains(page, "the cluster has lost its data: "+c.Members[0].Name+" has revision") {
 		t.Errorf("the page does not show it:\n%s", page)
 	}
 	wait.Until(t, "the empty cluster is backed up", func(context.Context) error {
@@ -66,8 +69,10 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 	})
 
 	loseDisk(t, c, func(dir string) {
-		e2etest.MustEtcdha(t, e2etest.With([]string{"restore", "latest", "--kubernetes", "--apiserver-stopped", "--data-dir=" + dir, "--name=" + c.Members[0].Name,
-			"--initial-cluster=" + c.InitialCluster(), "--initial-advertise-peer-urls=" + c.Members[0].PeerURL}, in...)...)
+		e2etest.MustEtcdha(t, e2etest.With([]string{
+			"restore", "latest", "--kubernetes", "--apiserver-stopped", "--data-dir=" + dir, "--name=" + c.Members[0].Name,
+			"--initial-cluster=" + c.InitialCluster(), "--initial-advertise-peer-urls=" + c.Members[0].PeerURL,
+		}, in...)...)
 	})
 	if got := countPods(t, c); got != pods || got == 0 {
 		t.Errorf("restored were %d of %d pods", got, pods)

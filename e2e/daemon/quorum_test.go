@@ -150,7 +150,8 @@ func TestQuorumLossWithDaemons_long(t *testing.T) {
 	}
 	emergency := o.areOfSurvivors(t, survivors)
 	ordinary := o.backups(t, "ordinary")
-	if newest := e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store="+o.store, "--cluster=production"); !strings.Contains(newest, ordinary[len(ordinary)-1].ID) {
+	newest := e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store="+o.store, "--cluster=production")
+	if !strings.Contains(newest, ordinary[len(ordinary)-1].ID) {
 		t.Errorf("the latest backup is not %v:\n%s", ordinary[len(ordinary)-1], newest)
 	}
 	for _, b := range emergency {
@@ -176,7 +177,8 @@ func (o *outage) saysSo(t *testing.T, i int) {
 	t.Helper()
 	wait.Until(t, "the metrics show the outage", func(context.Context) error {
 		metrics := o.shows(t, i, "/metrics")
-		return errors.Join(e2etest.HasMetric(metrics, `etcdha_emergency{cluster="production"} 1`), e2etest.HasMetric(metrics, `etcdha_emergency_saved{cluster="production"} 1`))
+		return errors.Join(e2etest.HasMetric(metrics, `etcdha_emergency{cluster="production"} 1`),
+			e2etest.HasMetric(metrics, `etcdha_emergency_saved{cluster="production"} 1`))
 	})
 	if page := o.shows(t, i, "/"); !strings.Contains(page, "quorum is lost") || !strings.Contains(page, o.Members[i].Name) {
 		t.Errorf("the page does not show the outage:\n%s", page)

@@ -59,7 +59,8 @@ type seen struct {
 // get sends a request with a token, or without one if it is "".
 func (s *seen) get(t *testing.T, path, token string) (code int, body string) {
 	t.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // its certificate is self-signed
+	// its certificate is self-signed
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+s.address+path, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -244,7 +245,9 @@ func TestDaemonInterfaces(t *testing.T) {
 	if err := os.Rename(store, store+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if out, err = exec.CommandContext(t.Context(), e2etest.Tool("etcdha"), "daemon", "--once=prune", "--leader-elect=false", "--config="+s.file).CombinedOutput(); err == nil {
+	out, err = exec.CommandContext(t.Context(), e2etest.Tool("etcdha"), "daemon",
+		"--once=prune", "--leader-elect=false", "--config="+s.file).CombinedOutput()
+	if err == nil {
 		t.Errorf("a prune without a store: %s", out)
 	}
 	if err := hook.has("failure: production: prune was not run: "); err != nil {

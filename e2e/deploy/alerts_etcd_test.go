@@ -47,10 +47,15 @@ func TestCopiesRaiseNoAlertOfEtcd_long(t *testing.T) {
 
 	var situations []situation
 	for minutes, fires := range map[int]bool{1: true, 4: true, 5: true, 10: false, 15: false, 60: false} {
-		one := situation{Name: fmt.Sprintf("every %d minutes", minutes), Interval: "30s", Input: []series{{
-			`grpc_server_handled_total{job="etcd",instance="m1",grpc_service="etcdserverpb.Maintenance",grpc_method="Snapshot",grpc_type="server_stream",grpc_code="Unknown"}`,
-			failedEvery(minutes),
-		}}}
+		one := situation{
+			Name:     fmt.Sprintf("every %d minutes", minutes),
+			Interval: "30s",
+			Input: []series{{
+				`grpc_server_handled_total{job="etcd",instance="m1",grpc_service="etcdserverpb.Maintenance",` +
+					`grpc_method="Snapshot",grpc_type="server_stream",grpc_code="Unknown"}`,
+				failedEvery(minutes),
+			}},
+		}
 		want := []sample{}
 		if fires {
 			want = append(want, sample{"{}", 1})

@@ -104,7 +104,11 @@ func (r *recording) gives(t *testing.T, situation string, checks ...check) {
 func TestAlertsWithRealMetrics_long(t *testing.T) {
 	t.Parallel()
 	const quota = 16 << 20
-	r := &recording{Cluster: e2etest.StartClusterWithQuota(t, "37", 3, quota), store: filepath.Join(t.TempDir(), "backups"), socket: filepath.Join(e2etest.ShortDir(t), "s")}
+	r := &recording{
+		Cluster: e2etest.StartClusterWithQuota(t, "37", 3, quota),
+		store:   filepath.Join(t.TempDir(), "backups"),
+		socket:  filepath.Join(e2etest.ShortDir(t), "s"),
+	}
 	if err := os.Mkdir(r.store, 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -72,7 +72,8 @@ func decode(t *testing.T, name string, into any) {
 
 // promtool runs the tests of the rules.
 func TestAlertRules_long(t *testing.T) {
-	if out := e2etest.MustRun(t, e2etest.Tool("promtool"), "check", "rules", "--lint=all", "--lint-fatal", rulesFile); !strings.Contains(out, "rules found") {
+	out := e2etest.MustRun(t, e2etest.Tool("promtool"), "check", "rules", "--lint=all", "--lint-fatal", rulesFile)
+	if !strings.Contains(out, "rules found") {
 		t.Errorf("promtool check rules:\n%s", out)
 	}
 	e2etest.MustRun(t, e2etest.Tool("promtool"), "test", "rules", ruleTestsFile)

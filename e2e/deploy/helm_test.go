@@ -109,7 +109,8 @@ clusters:
 	file, values := filepath.Join(dir, "etcdha.yaml"), filepath.Join(dir, "values.yaml")
 	e2etest.WriteFile(t, file, text)
 	e2etest.WriteFile(t, values, "config:"+strings.ReplaceAll(text, "\n", "\n  ")+"\n")
-	printed := objectsIn(t, e2etest.MustEtcdha(t, "cronjob", "manifest", "--config="+file, "--image=registry.example/etcdha:1.2.3", "--namespace=backups"))
+	printed := objectsIn(t, e2etest.MustEtcdha(t, "cronjob", "manifest", "--config="+file,
+		"--image=registry.example/etcdha:1.2.3", "--namespace=backups"))
 	delete(printed, configMap)
 
 	for how, arg := range map[string]string{"file": "--set-file=config=" + file, "map": "--values=" + values} {
@@ -182,22 +183,52 @@ func TestChartRefuses_long(t *testing.T) {
 		"no configuration":   {nil, "no clusters; give a file by --set-file"},
 		"no YAML":            {[]string{"--set=config=: ["}, "config: "},
 		"the name of a file": {[]string{"--set=config=etcdha.yaml"}, "use --set-file config=etcdha.yaml"},
-		"a key misspelt":     {[]string{"--set-file=config=" + edited(t, "stacked", "verify: {schedule", "verify: {shedule")}, "config.clusters[0].jobs.verify.shedule: unknown key; known keys: deadline, "},
-		"the same in a map":  {[]string{"--set=config.defaults.jobs.verify.shedule=@daily"}, "config.defaults.jobs.verify.shedule: unknown key"},
-		"a key missing":      {[]string{"--set-file=config=" + edited(t, "stacked", "endpoints:", "# ")}, "config.clusters[0].endpoints: missing"},
-		"a text as list":     {[]string{"--set-file=config=" + edited(t, "stacked", "[s3, disk]", "s3")}, "config.clusters[0].stores: must be a list"},
-		"a word as number":   {[]string{"--set-file=config=" + edited(t, "stacked", "last: 3", "last: all")}, "keep.last: must be a whole number"},
-		"no value":           {[]string{"--set-file=config=" + edited(t, "stacked", "/var/cache/etcdha", "")}, "config.spoolDir: no value"},
-		"a tag as number":    {[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set-json=image.tag=1.10"}, "image.tag is a number"},
-		"two tags":           {[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set=image.repository=r/etcdha:1.2,image.tag=1.3"}, "ends with :1.2, and image.tag is set as well"},
-		"a ping's URL":       {[]string{"--set-file=config=" + edited(t, "stacked", "jitter: 5m", "pingUrl: https://example.com/hunter2")}, "snapshot.pingUrl is a secret in plain text"},
-		"a value unknown":    {[]string{"--set=replicas=3"}, "replicas"},
-		"another kind":       {[]string{"--set=kind=StatefulSet"}, "kind"},
-		"files of the node":  {[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set=kind=Deployment"}, "a Deployment cannot use /etc/kubernetes of the node"},
-		"a secret":           {[]string{"--set-file=config=" + edited(t, "stacked", "${S3_SECRET_KEY}", "hunter2")}, "stores.s3.secretKey is a secret in plain text"},
-		"a webhook's URL":    {[]string{"--set-file=config=" + edited(t, "stacked", "${ON_CALL_URL}", "https://example.com/hunter2")}, "webhooks.url is a secret in plain text"},
-		"a number as name":   {[]string{"--set-file=config=" + edited(t, "stacked", "name: production", "name: 1e3"), "--set=kind=CronJob"}, "does not read the cluster name 1000 as text; put the name in quotes"},
-		"a login":            {[]string{"--set-file=config=" + edited(t, "overridden", "headers: {", "headers: {Authorization: hunter2, ")}, "webhooks.headers.Authorization is a secret in plain text"},
+		"a key misspelt": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "verify: {schedule", "verify: {shedule")},
+			"config.clusters[0].jobs.verify.shedule: unknown key; known keys: deadline, ",
+		},
+		"the same in a map": {[]string{"--set=config.defaults.jobs.verify.shedule=@daily"}, "config.defaults.jobs.verify.shedule: unknown key"},
+		"a key missing":     {[]string{"--set-file=config=" + edited(t, "stacked", "endpoints:", "# ")}, "config.clusters[0].endpoints: missing"},
+		"a text as list": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "[s3, disk]", "s3")},
+			"config.clusters[0].stores: must be a list",
+		},
+		"a word as number": {[]string{"--set-file=config=" + edited(t, "stacked", "last: 3", "last: all")}, "keep.last: must be a whole number"},
+		"no value":         {[]string{"--set-file=config=" + edited(t, "stacked", "/var/cache/etcdha", "")}, "config.spoolDir: no value"},
+		"a tag as number": {
+			[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set-json=image.tag=1.10"},
+			"image.tag is a number",
+		},
+		"two tags": {
+			[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set=image.repository=r/etcdha:1.2,image.tag=1.3"},
+			"ends with :1.2, and image.tag is set as well",
+		},
+		"a ping's URL": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "jitter: 5m", "pingUrl: https://example.com/hunter2")},
+			"snapshot.pingUrl is a secret in plain text",
+		},
+		"a value unknown": {[]string{"--set=replicas=3"}, "replicas"},
+		"another kind":    {[]string{"--set=kind=StatefulSet"}, "kind"},
+		"files of the node": {
+			[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set=kind=Deployment"},
+			"a Deployment cannot use /etc/kubernetes of the node",
+		},
+		"a secret": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "${S3_SECRET_KEY}", "hunter2")},
+			"stores.s3.secretKey is a secret in plain text",
+		},
+		"a webhook's URL": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "${ON_CALL_URL}", "https://example.com/hunter2")},
+			"webhooks.url is a secret in plain text",
+		},
+		"a number as name": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "name: production", "name: 1e3"), "--set=kind=CronJob"},
+			"does not read the cluster name 1000 as text; put the name in quotes",
+		},
+		"a login": {
+			[]string{"--set-file=config=" + edited(t, "overridden", "headers: {", "headers: {Authorization: hunter2, ")},
+			"webhooks.headers.Authorization is a secret in plain text",
+		},
 		"capture in CronJobs": {
 			[]string{"--set-file=config=" + edited(t, "stacked", "name: production", "name: production\n    capture: true"), "--set=kind=CronJob"},
 			"cluster production: CronJobs cannot capture changes",
@@ -218,9 +249,13 @@ func TestChartRefuses_long(t *testing.T) {
 
 // Values of the chart that the commands have no flags for.
 func TestOtherChartValues_long(t *testing.T) {
-	rendered := template(t, "--set-file=config="+configurations+"external.yaml", "--set=priorityClassName=", "--set=image.pullSecrets={registry}",
-		"--set=serviceMonitor=true", "--set=serviceMonitorLabels.release=prometheus")
-	for text, want := range map[string]bool{"priorityClassName": false, "imagePullSecrets:\n        - name: registry\n": true, "    release: prometheus\n": true} {
+	rendered := template(t, "--set-file=config="+configurations+"external.yaml", "--set=priorityClassName=",
+		"--set=image.pullSecrets={registry}", "--set=serviceMonitor=true", "--set=serviceMonitorLabels.release=prometheus")
+	for text, want := range map[string]bool{
+		"priorityClassName":                             false,
+		"imagePullSecrets:\n        - name: registry\n": true,
+		"    release: prometheus\n":                     true,
+	} {
 		if strings.Contains(rendered, text) != want {
 			t.Errorf("contains %q: %t\n%s", text, !want, rendered)
 		}
@@ -230,7 +265,8 @@ func TestOtherChartValues_long(t *testing.T) {
 func TestChartLints_long(t *testing.T) {
 	for _, name := range allConfigurations {
 		for _, kind := range []string{"", "CronJob"} {
-			stdout := e2etest.MustRun(t, e2etest.Tool("helm"), "lint", "--strict", chart, imageSet, "--set-file=config="+configurations+name+".yaml", "--set=kind="+kind)
+			stdout := e2etest.MustRun(t, e2etest.Tool("helm"), "lint", "--strict", chart, imageSet,
+				"--set-file=config="+configurations+name+".yaml", "--set=kind="+kind)
 			if strings.Contains(stdout, "[WARNING]") || !strings.Contains(stdout, "0 chart(s) failed") {
 				t.Errorf("%s %s:\n%s", name, kind, stdout)
 			}
@@ -242,7 +278,8 @@ func TestChartLints_long(t *testing.T) {
 func TestNotes_long(t *testing.T) {
 	for _, name := range allConfigurations {
 		file := configurations + name + ".yaml"
-		notes := e2etest.MustRun(t, e2etest.Tool("helm"), "install", "etcdha", chart, imageSet, "--dry-run=client", "--namespace=kube-system", "--set-file=config="+file)
+		notes := e2etest.MustRun(t, e2etest.Tool("helm"), "install", "etcdha", chart, imageSet,
+			"--dry-run=client", "--namespace=kube-system", "--set-file=config="+file)
 		_, commands, _ := e2etest.Run(t, e2etest.Tool("etcdha"), "daemon", "manifest", "--config="+file, "--image=registry.example/etcdha:1.2.3")
 		if commands == "" {
 			t.Errorf("%s: no commands", name)

@@ -41,7 +41,12 @@ func TestChartValues_long(t *testing.T) {
 		{"stacked", "CronJob etcdha-production-prune", "spec jobTemplate spec template"},
 	} {
 		kind, _, _ := strings.Cut(form.object, " ")
-		args := []string{everyValue, "--set-file=config=" + configurations + form.config + ".yaml", "--set=kind=" + kind, "--set=serviceMonitor=false,prometheusRule=false,dashboard=false"}
+		args := []string{
+			everyValue,
+			"--set-file=config=" + configurations + form.config + ".yaml",
+			"--set=kind=" + kind,
+			"--set=serviceMonitor=false,prometheusRule=false,dashboard=false",
+		}
 		e2etest.MustRun(t, e2etest.Tool("helm"), append([]string{"lint", "--strict", chart}, args...)...)
 		objects := objectsIn(t, e2etest.MustRun(t, e2etest.Tool("helm"), append([]string{"template", "etcdha", chart}, args...)...))
 		for name, o := range objects {
@@ -116,7 +121,8 @@ func TestChartImages_long(t *testing.T) {
 		"image.repository=r/etcdha:1.2,image.digest=" + digest:           "r/etcdha:1.2@" + digest,
 		"image.repository=r/etcdha,image.tag=1.2,image.digest=" + digest: "r/etcdha@" + digest,
 	} {
-		rendered := e2etest.MustRun(t, e2etest.Tool("helm"), "template", "etcdha", chart, "--set-file=config="+configurations+"external.yaml", "--set="+values)
+		rendered := e2etest.MustRun(t, e2etest.Tool("helm"), "template", "etcdha", chart,
+			"--set-file=config="+configurations+"external.yaml", "--set="+values)
 		if !strings.Contains(rendered, `image: "`+want+`"`) {
 			t.Errorf("%s does not give %s", values, want)
 		}
@@ -125,7 +131,8 @@ func TestChartImages_long(t *testing.T) {
 
 // A variable that extraEnv sets is not taken from the Secret of the chart.
 func TestChartVariableOfTheUser_long(t *testing.T) {
-	rendered := template(t, "--set-file=config="+configurations+"stacked.yaml", "--set=extraEnv[0].name=ON_CALL_URL,extraEnv[0].value=https://example.com")
+	rendered := template(t, "--set-file=config="+configurations+"stacked.yaml",
+		"--set=extraEnv[0].name=ON_CALL_URL,extraEnv[0].value=https://example.com")
 	if strings.Count(rendered, "name: ON_CALL_URL") != 1 || strings.Contains(rendered, "key: ON_CALL_URL") {
 		t.Error(rendered)
 	}

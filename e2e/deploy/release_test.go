@@ -90,7 +90,8 @@ func TestImagesAreFromScratch(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(ofTree(t, ".goreleaser.yaml")), &r); err != nil {
 		t.Fatal(err)
 	}
-	if d := r.Dockers[0]; !slices.Equal(d.Platforms, []string{"linux/amd64", "linux/arm64"}) || !slices.Equal(d.Flags, []string{"--target=released"}) {
+	d := r.Dockers[0]
+	if !slices.Equal(d.Platforms, []string{"linux/amd64", "linux/arm64"}) || !slices.Equal(d.Flags, []string{"--target=released"}) {
 		t.Errorf("images: %+v", d)
 	}
 

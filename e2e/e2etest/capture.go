@@ -38,7 +38,13 @@ func NewCapture(t *testing.T, c *Cluster) *Capture {
 	key := filepath.Join(dir, "key.txt")
 	MustRun(t, "age-keygen", "-o", key)
 	recipient := string(bytes.TrimSpace([]byte(MustRun(t, "age-keygen", "-y", key))))
-	return &Capture{Cluster: c, T: t, Store: filepath.Join(dir, "backups"), SealFlags: []string{"--encrypt-to", recipient}, OpenFlags: []string{"--identity", key}}
+	return &Capture{
+		Cluster:   c,
+		T:         t,
+		Store:     filepath.Join(dir, "backups"),
+		SealFlags: []string{"--encrypt-to", recipient},
+		OpenFlags: []string{"--identity", key},
+	}
 }
 
 // WriteArgs returns the arguments of a command that writes to the store.
@@ -98,7 +104,8 @@ func (c *Capture) UntilCaughtUp() (live *DBState) {
 		live = c.Live()
 		name := filepath.Join(c.T.TempDir(), "now.db")
 		defer func() { _ = os.Remove(name) }()
-		if err := TryRun(c.T, Tool("etcdha"), slices.Concat(c.Flags(), []string{"snapshot", "get", "now", name, "--store", c.Store}, c.OpenFlags)...); err != nil {
+		err := TryRun(c.T, Tool("etcdha"), slices.Concat(c.Flags(), []string{"snapshot", "get", "now", name, "--store", c.Store}, c.OpenFlags)...)
+		if err != nil {
 			return err
 		}
 		got := readState(c.T, name)

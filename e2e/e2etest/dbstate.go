@@ -37,7 +37,8 @@ func (s *DBState) Value(t *testing.T, key string) (value string) {
 // Differs compares the bytes of the records after a revision, and returns the first difference or "".
 func (s *DBState) Differs(want *DBState, behind int64) string {
 	if s.CurrentRevision() != want.CurrentRevision() || behind == 0 && s.CompactRevision != want.CompactRevision {
-		return fmt.Sprintf("revisions %d to %d, want %d to %d", s.CompactRevision, s.CurrentRevision(), want.CompactRevision, want.CurrentRevision())
+		return fmt.Sprintf("revisions %d to %d, want %d to %d",
+			s.CompactRevision, s.CurrentRevision(), want.CompactRevision, want.CurrentRevision())
 	}
 	old := func(r [2]string) bool { return int64(binary.BigEndian.Uint64([]byte(r[0]))) <= behind }
 	is, should := slices.DeleteFunc(slices.Clone(s.Records), old), slices.DeleteFunc(slices.Clone(want.Records), old)

@@ -48,7 +48,8 @@ func StartWithoutTLS(t *testing.T, n int) (members []*exec.Cmd, endpoints []stri
 func StartProxy(t *testing.T, members []string, flags ...string) string {
 	t.Helper()
 	address := FreeAddress(t)
-	StartEtcd(t, t.TempDir(), With([]string{"grpc-proxy", "start", "--endpoints=" + strings.Join(members, ","), "--listen-addr=" + address}, flags...))
+	StartEtcd(t, t.TempDir(),
+		With([]string{"grpc-proxy", "start", "--endpoints=" + strings.Join(members, ","), "--listen-addr=" + address}, flags...))
 	UntilHealthy(t, "http://"+address)
 	return "http://" + address
 }
@@ -184,7 +185,8 @@ func RestoreAndServe(t *testing.T, dataDir string, restore ...string) (client *c
 	}
 
 	peer, address := "http://"+FreeAddress(t), "http://"+FreeAddress(t)
-	stdout, stderr, code := Etcdha(t, With(restore, "--data-dir", dataDir, "--name=m1", "--initial-cluster=m1="+peer, "--initial-advertise-peer-urls="+peer)...)
+	stdout, stderr, code := Etcdha(t,
+		With(restore, "--data-dir", dataDir, "--name=m1", "--initial-cluster=m1="+peer, "--initial-advertise-peer-urls="+peer)...)
 	if code != 0 {
 		t.Fatalf("%s: exit %d\n%s", restore, code, stderr)
 	}

@@ -156,9 +156,11 @@ func HasMetric(metrics, sample string) error {
 // GetFromSocket returns the response of a daemon at a socket.
 func GetFromSocket(t *testing.T, socket, path string) string {
 	t.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}}}
+	client := &http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}},
+	}
 	got, err := client.Get("http://localhost" + path)
 	if err != nil {
 		t.Fatal(err)

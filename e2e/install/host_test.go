@@ -38,10 +38,12 @@ func boot(t *testing.T, shares ...string) *host {
 	log, err := os.Create(filepath.Join(t.TempDir(), "boot.log"))
 	expect.NoError(t, err)
 	defer log.Close()
-	cmd := exec.Command("sh", append([]string{"testdata/boot.sh", t.TempDir(), "bin=" + tree + "/bin", "published=" + work + "/published"}, shares...)...)
+	cmd := exec.Command("sh",
+		append([]string{"testdata/boot.sh", t.TempDir(), "bin=" + tree + "/bin", "published=" + work + "/published"}, shares...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC | syscall.CLONE_NEWCGROUP,
+		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET |
+			syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC | syscall.CLONE_NEWCGROUP,
 		UseCgroupFD: true, CgroupFD: int(cgroup.Fd()), Setsid: true, Pdeathsig: syscall.SIGKILL,
 	}
 	runtime.LockOSThread() // the parent-death signal is sent when the thread ends, which is now after the test

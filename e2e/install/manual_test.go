@@ -34,12 +34,14 @@ func (h *host) checkShells(zsh string) {
 	h.completes("zsh -f", "fpath+="+zsh+"; "+compinit)
 	h.completes("zsh -f", compinit+"; source <(etcdha completion zsh)")
 	h.completes("bash --norc", "source /usr/share/bash-completion/bash_completion")
-	h.must(`XDG_DATA_DIRS=/usr/local/share:/usr/share fish -c 'complete -C "etcdha snaps"; complete -C "etcdha snapshot save --endp"'`, `^snapshot\s`, `^--endpoints\s`)
+	h.must(`XDG_DATA_DIRS=/usr/local/share:/usr/share fish -c 'complete -C "etcdha snaps"; complete -C "etcdha snapshot save --endp"'`,
+		`^snapshot\s`, `^--endpoints\s`)
 }
 
 // completes types the beginnings of a command, a subcommand, a flag and a file into a terminal, each with one Tab.
 func (h *host) completes(shell, setup string) {
 	h.t.Helper()
-	h.must(fmt.Sprintf(`printf '%%s\netcdha snaps\tsa\t--cace\t/etc/hostn\t\001echo completed: \nexit\n' '%s' | SHELL=/bin/sh TERM=dumb script -qc '%s' /dev/null`, setup, shell),
+	h.must(fmt.Sprintf(`printf '%%s\netcdha snaps\tsa\t--cace\t/etc/hostn\t\001echo completed: `+
+		`\nexit\n' '%s' | SHELL=/bin/sh TERM=dumb script -qc '%s' /dev/null`, setup, shell),
 		`^\r?completed: etcdha snapshot save --cacert /etc/hostname\r$`)
 }

@@ -98,7 +98,10 @@ func TestChangedDownloadsAreRefused(t *testing.T) {
 	for _, c := range []struct{ change, want string }{
 		{change, ": FAILED"},
 		{change + list, "Could not verify signature"},
-		{change + list + `rm SHA256SUMS.sig; ssh-keygen -q -t ed25519 -N '' -f other; ssh-keygen -Y sign -f other -n file SHA256SUMS`, "Could not verify signature"},
+		{
+			change + list + `rm SHA256SUMS.sig; ssh-keygen -q -t ed25519 -N '' -f other; ssh-keygen -Y sign -f other -n file SHA256SUMS`,
+			"Could not verify signature",
+		},
 		{`cp "$FILE" other.deb; FILE=other.deb`, "no properly formatted checksum lines"},
 	} {
 		verify := h.fetch("deb", newer)
@@ -116,7 +119,8 @@ func TestChangedDownloadsAreRefused(t *testing.T) {
 func TestUnlistedKeyDoesNotSign(t *testing.T) {
 	t.Parallel()
 	_, err := output("sh", "-ec", `cd "$1"; cp "$2"/allowed_signers .; echo sums >SHA256SUMS
-ssh-keygen -q -t ed25519 -N '' -f other; SIGNING_KEY=other "$2"/deploy/release/sign.sh SHA256SUMS`, "sh", t.TempDir(), filepath.Join(work, newer))
+ssh-keygen -q -t ed25519 -N '' -f other; SIGNING_KEY=other "$2"/deploy/release/sign.sh SHA256SUMS`,
+		"sh", t.TempDir(), filepath.Join(work, newer))
 	if !strings.Contains(fmt.Sprint(err), "allowed_signers does not list other") {
 		t.Errorf("got %v", err)
 	}

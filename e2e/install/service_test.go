@@ -120,7 +120,8 @@ func TestServiceWithoutKubeadm(t *testing.T) {
 	h.must(lines(t, "deb", 3)[0] + "systemctl start etcdha")
 	h.until("journalctl -u etcdha | grep 'ca.crt has no certificate'")
 
-	h.must(`systemctl stop etcdha; sed -i 's/tls:/tls: {insecureTransport: true}/; /CREDENTIALS_DIRECTORY}/d; s|https://|http://|' /etc/etcdha/config.yaml`)
+	h.must(`systemctl stop etcdha; sed -i 's/tls:/tls: {insecureTransport: true}/; ` +
+		`/CREDENTIALS_DIRECTORY}/d; s|https://|http://|' /etc/etcdha/config.yaml`)
 	h.startService()
 
 	// The sandbox allows the members of a rehearsal, too.

@@ -20,8 +20,8 @@ func TestGoInstall(t *testing.T) {
 	expect.NoError(t, err)
 	env := strings.Split(settings+"\n", "\n")
 	h := boot(t, "goroot="+env[0], "modules="+env[1], "cache="+env[2], "checkout="+work+"/"+newer)
-	h.env = append(h.env, "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/run/test/goroot/bin", "GOMODCACHE=/run/test/modules", "GOCACHE=/run/test/cache",
-		"GOFLAGS="+env[3], "GOPROXY=file:///run/test/published/proxy", "GOSUMDB=off")
+	h.env = append(h.env, "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/run/test/goroot/bin", "GOMODCACHE=/run/test/modules",
+		"GOCACHE=/run/test/cache", "GOFLAGS="+env[3], "GOPROXY=file:///run/test/published/proxy", "GOSUMDB=off")
 	h.kubeadm()
 	typed := lines(t, "go install", 4)
 	h.must("cd /run/test/checkout\n" + typed[0])

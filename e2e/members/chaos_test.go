@@ -102,7 +102,8 @@ type mishap struct {
 
 func (s *chaosStory) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "etcd %s, %d members, dead: %q (SIGSTOP: %v); etcdha %s", s.version, s.members, s.dead, s.stopped, strings.Join(s.args, " "))
+	fmt.Fprintf(&b, "etcd %s, %d members, dead: %q (SIGSTOP: %v); etcdha %s",
+		s.version, s.members, s.dead, s.stopped, strings.Join(s.args, " "))
 	for _, m := range s.mishaps {
 		fmt.Fprintf(&b, "\n%s, after a step: %v, after %v, for %v", m.kind, m.afterStep, m.delay, m.lasts)
 	}

@@ -20,7 +20,8 @@ func TestAPIServerBehindProxy(t *testing.T) {
 	_, members := e2etest.StartWithoutTLS(t, 1)
 	proxy := e2etest.StartProxy(t, members)
 	manifest := filepath.Join(t.TempDir(), "kube-apiserver.yaml")
-	text := "apiVersion: v1\nkind: Pod\nmetadata: {name: kube-apiserver}\nspec:\n  containers:\n  - command: [kube-apiserver, --etcd-servers=" + proxy + "]\n"
+	text := "apiVersion: v1\nkind: Pod\nmetadata: {name: kube-apiserver}\nspec:\n" +
+		"  containers:\n  - command: [kube-apiserver, --etcd-servers=" + proxy + "]\n"
 	if err := os.WriteFile(manifest, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,8 @@ func TestEndpointsAsEtcdctl(t *testing.T) {
 	}
 
 	_, stderr, _ := e2etest.Etcdha(t, e2etest.With(flags, "endpoint", "status")...)
-	if !strings.Contains(stderr, "Failed to get the status of endpoint https://127.0.0.1:1 (connection refused)\n") || !strings.Contains(stderr, "\nhint: is etcd running") {
+	if !strings.Contains(stderr, "Failed to get the status of endpoint https://127.0.0.1:1 (connection refused)\n") ||
+		!strings.Contains(stderr, "\nhint: is etcd running") {
 		t.Errorf("stderr does not name the failed endpoint and the reason:\n%s", stderr)
 	}
 	_, stderr, _ = e2etest.Etcdha(t, e2etest.With(flags, "endpoint", "health")...)

@@ -30,7 +30,8 @@ func TestThroughProxy(t *testing.T) {
 		}
 		file := filepath.Join(t.TempDir(), "s.db")
 		e2etest.MustEtcdha(t, "snapshot", "save", file, "--endpoints="+proxy)
-		if out := e2etest.MustEtcdha(t, "snapshot", "verify", file, "--live=all", "--endpoints="+members[0]); strings.Count(out, "ok    live") != 3 {
+		out := e2etest.MustEtcdha(t, "snapshot", "verify", file, "--live=all", "--endpoints="+members[0])
+		if strings.Count(out, "ok    live") != 3 {
 			t.Errorf("the snapshot through the proxy:\n%s", out)
 		}
 	}

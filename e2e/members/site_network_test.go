@@ -23,7 +23,12 @@ type network struct {
 type link struct{ from, to string }
 
 func newNetwork(t *testing.T) *network {
-	n := &network{names: make(map[string]string), proxies: make(map[string]net.Listener), cut: make(map[link]bool), open: make(map[net.Conn]link)}
+	n := &network{
+		names:   make(map[string]string),
+		proxies: make(map[string]net.Listener),
+		cut:     make(map[link]bool),
+		open:    make(map[net.Conn]link),
+	}
 	t.Cleanup(n.close)
 	return n
 }

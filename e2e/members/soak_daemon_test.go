@@ -36,8 +36,15 @@ type soakDaemon struct {
 func newSoakDaemon(t *testing.T, s *soak) *soakDaemon {
 	t.Helper()
 	dir := t.TempDir()
-	d := &soakDaemon{t: t, s: s, config: filepath.Join(dir, "etcdha.yaml"), socket: filepath.Join(dir, "sock"), spool: filepath.Join(dir, "spool"),
-		said: filepath.Join(dir, "log"), identity: filepath.Join(dir, "identity.txt")}
+	d := &soakDaemon{
+		t:        t,
+		s:        s,
+		config:   filepath.Join(dir, "etcdha.yaml"),
+		socket:   filepath.Join(dir, "sock"),
+		spool:    filepath.Join(dir, "spool"),
+		said:     filepath.Join(dir, "log"),
+		identity: filepath.Join(dir, "identity.txt"),
+	}
 
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
@@ -76,7 +83,8 @@ func (d *soakDaemon) start() {
 	}
 	defer log.Close()
 
-	cmd := exec.Command(e2etest.Tool("etcdha"), e2etest.With([]string{"daemon", "--config=" + d.config, "--instance=soak", "--grace=10s"}, e2etest.BriefLease...)...)
+	cmd := exec.Command(e2etest.Tool("etcdha"),
+		e2etest.With([]string{"daemon", "--config=" + d.config, "--instance=soak", "--grace=10s"}, e2etest.BriefLease...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		d.t.Fatal(err)
@@ -188,7 +196,12 @@ func (d *soakDaemon) wellSince(moment time.Time) error {
 		}
 	}
 
-	for _, name := range []string{`store_up{cluster="production",store="s3"}`, `store_up{cluster="production",store="dir"}`, `cluster_up{cluster="production"}`, "config_last_load_successful"} {
+	for _, name := range []string{
+		`store_up{cluster="production",store="s3"}`,
+		`store_up{cluster="production",store="dir"}`,
+		`cluster_up{cluster="production"}`,
+		"config_last_load_successful",
+	} {
 		if value := m["etcdha_"+name]; value != 1 {
 			return fmt.Errorf("%s is %v", name, value)
 		}

@@ -132,7 +132,8 @@ func TestMemberIsChosen(t *testing.T) {
 
 	_, stranger := startExtra(t, c, "stranger", "new", "")
 	untilItAnswers(t, c, stranger)
-	_, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags()[1:], "snapshot", "save", file, "--endpoints="+c.Members[0].ClientURL+","+stranger)...)
+	_, stderr, code := e2etest.Etcdha(t,
+		e2etest.With(c.Flags()[1:], "snapshot", "save", file, "--endpoints="+c.Members[0].ClientURL+","+stranger)...)
 	if code != 2 || !strings.Contains(stderr, "endpoints belong to different clusters") {
 		t.Errorf("endpoints of two clusters: exit %d:\n%s", code, stderr)
 	}
@@ -155,8 +156,8 @@ func startExtra(t *testing.T, c *e2etest.Cluster, name, state, others string) (p
 	dir := t.TempDir()
 	cert, key, ca := filepath.Join(c.Dir, "member.crt"), filepath.Join(c.Dir, "member.key"), filepath.Join(c.Dir, "ca.crt")
 	args := []string{
-		"--name=" + name, "--data-dir=" + dir, "--initial-cluster=" + initial, "--initial-cluster-state=" + state, "--initial-cluster-token=" + name,
-		"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL,
+		"--name=" + name, "--data-dir=" + dir, "--initial-cluster=" + initial, "--initial-cluster-state=" + state,
+		"--initial-cluster-token=" + name, "--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL,
 		"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,
 		"--cert-file=" + cert, "--key-file=" + key, "--trusted-ca-file=" + ca, "--client-cert-auth",
 		"--peer-cert-file=" + cert, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + ca, "--peer-client-cert-auth",
@@ -238,7 +239,8 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 	e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store", store, "--cluster", "default/"+a.Lineage)
 
 	// A second restore of the same backup ends above what the first one had reached: no watch misses an event.
-	again := e2etest.MustEtcdha(t, "restore", backups[1].ID, "--store", store, "--data-dir", filepath.Join(t.TempDir(), "again"), "--kubernetes", "--apiserver-stopped")
+	again := e2etest.MustEtcdha(t, "restore", backups[1].ID, "--store", store,
+		"--data-dir", filepath.Join(t.TempDir(), "again"), "--kubernetes", "--apiserver-stopped")
 	raised := regexp.MustCompile(`bumped +to revision (\d+)`).FindStringSubmatch(again)
 	revision, err := strconv.ParseInt(raised[1], 10, 64)
 	expect.NoError(t, err)
@@ -251,7 +253,8 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 	}
 
 	// A backup of the old lineage is not compared with the live cluster.
-	_, stderr, code = e2etest.Etcdha(t, e2etest.With(first.Flags(), "snapshot", "verify", "latest", "--live", "--store", store, "--cluster", "default/"+a.Lineage)...)
+	_, stderr, code = e2etest.Etcdha(t,
+		e2etest.With(first.Flags(), "snapshot", "verify", "latest", "--live", "--store", store, "--cluster", "default/"+a.Lineage)...)
 	if code != 2 || !strings.Contains(stderr, "was restored or recreated after the backup") {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}

@@ -66,10 +66,14 @@ func TestMembership_long(t *testing.T) {
 	t.Parallel()
 	atOnce(t, slices.Concat(
 		on("37", "grow and shrink", growAndShrink),
-		on("35", "replace a stopped member by a command that is killed", func(t *testing.T, version string) { replaceWhileKilled(t, version, false) }),
+		on("35", "replace a stopped member by a command that is killed", func(t *testing.T, version string) {
+			replaceWhileKilled(t, version, false)
+		}),
 		[]story{{"two operators", twoOperators}},
 		on("36", "replace", replaceWhileClientsWrite),
-		on("37", "replace a stopped member without space by a command that is killed", func(t *testing.T, version string) { replaceWhileKilled(t, version, true) }),
+		on("37", "replace a stopped member without space by a command that is killed", func(t *testing.T, version string) {
+			replaceWhileKilled(t, version, true)
+		}),
 		[]story{
 			{"upgrade by replacement", upgradeByReplacement},
 			{"apply goes on after a crash", applyGoesOnAfterACrash},

@@ -19,8 +19,8 @@ const (
 	agentReadiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"
 )
 
-// byAgents replaces a member while the static pod and the unit of apiserver install run. They give the new list to their apiservers before the
-// old member is removed, and to kubeadm's configuration.
+// byAgents replaces a member while the static pod and the unit of apiserver install run. They give the new list to their apiservers before
+// the old member is removed, and to kubeadm's configuration.
 func (r *rewiring) byAgents() {
 	cp1, w4 := r.cp1, r.bootEtcdHost("w4", r.cp1)
 	cp1.loadImage()
@@ -47,9 +47,11 @@ func (r *rewiring) byAgents() {
 	cp1.lists(memberNames, "w2", "w3", "w4")
 	cp1.serves(wanted...)
 	r.cp2.serves(wanted...)
-	cp1.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep -o 'https://[0-9.]*:2379' | sort -u", strings.Split(clientURLs(wanted...), ",")...)
+	cp1.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep -o 'https://[0-9.]*:2379' | sort -u",
+		strings.Split(clientURLs(wanted...), ",")...)
 	cp1.eventually("kubeadm upgrade diff >diff; ! grep '^[+-].*--etcd-servers' diff")
-	cp1.eventually(agentMetrics + ` | grep -x 'etcdha_apiserver_rewires_total{result="done"} [1-3]'`) // the killed change, with w4, and without w1
+	// the killed change, with w4, and without w1
+	cp1.eventually(agentMetrics + ` | grep -x 'etcdha_apiserver_rewires_total{result="done"} [1-3]'`)
 	cp1.prints(agentMetrics+" | grep rewires_total", 0, `{result="failed"} 0`)
 	cp1.prints("etcdha snapshot save --store /var/backups/etcd", 0, "ok    records")
 	cp1.eventually("{ etcdha status || true; } | grep 'set endpoints: .*" + w4.address + "'") // the configuration still names w1
@@ -83,7 +85,8 @@ func (n *node) startAgent(image string, changes *strings.Replacer) {
 	n.must("cp agent.yaml " + agentManifest)
 	n.cluster.until("the agent is ready in "+image, func() error {
 		const state = `{.status.containerStatuses[0].image} {.status.containerStatuses[0].ready}`
-		return n.run(fmt.Sprintf("kubectl -n kube-system get pod etcdha-follow-%s -o jsonpath='%s' | grep -x '%s true'", n.name, state, image)).err()
+		return n.run(fmt.Sprintf("kubectl -n kube-system get pod etcdha-follow-%s -o jsonpath='%s' | grep -x '%s true'",
+			n.name, state, image)).err()
 	})
 	n.must(passesLivenessProbe("pod/etcdha-follow-" + n.name))
 }

@@ -55,7 +55,8 @@ text=$(expired ca $file <$file && openssl pkey -in $file); echo "$text" >$file; 
 // hasRenewed checks that the API serves, and that kubelet reaches it at server, under its old name, with a certificate that it renews.
 func (n *node) hasRenewed(server string) {
 	n.t.Helper()
-	const lease = "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --request-timeout=10s -n kube-node-lease get -o jsonpath={.spec.renewTime} lease "
+	const lease = "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --request-timeout=10s " +
+		"-n kube-node-lease get -o jsonpath={.spec.renewTime} lease "
 	first := ""
 	n.cluster.until("kubelet renews its lease", func() error {
 		r := n.run(lease + n.name)
@@ -94,7 +95,8 @@ func (n *node) renewsCertificates() {
 case "$*" in *"kubeconfig kubelet"*) echo "the disk is full" >&2; exit 1 ;; esac
 PATH=${PATH#*:} exec kubeadm "$@"
 `)
-	if r := n.run("chmod +x failing/kubeadm; PATH=/root/failing:$PATH etcdha recover --yes"); r.code != 1 || !strings.Contains(r.stderr, "the disk is full") {
+	r := n.run("chmod +x failing/kubeadm; PATH=/root/failing:$PATH etcdha recover --yes")
+	if r.code != 1 || !strings.Contains(r.stderr, "the disk is full") {
 		n.t.Fatalf("recover does not report that kubeadm has failed: %+v", r)
 	}
 	n.cluster.logf("%s", n.must("etcdha recover --yes"))

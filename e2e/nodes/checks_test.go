@@ -67,7 +67,8 @@ func (n *node) cutPowerInACommit() {
 	n.etcdHasEnded("invalid database")
 }
 
-// isWhole waits until exactly these nodes have healthy voters, and the apiserver of each has the ConfigMaps. All manifests have to be in place.
+// isWhole waits until exactly these nodes have healthy voters, and the apiserver of each has the ConfigMaps.
+// All manifests have to be in place.
 func (c *cluster) isWhole(all []*node, configMaps ...string) {
 	c.t.Helper()
 	voters := fmt.Sprintf("^%d voters*, %[1]d healthy", len(all))
@@ -95,7 +96,8 @@ func (n *node) isGuardedHost() {
 func (n *node) etcdHasEnded(reason string) {
 	n.t.Helper()
 	n.cluster.until("etcd has refused to start on "+n.name, func() error {
-		return n.run("journalctl -b -u kubelet | grep -q 'back-off.*container=etcd' && etcdha host log etcd --lines=50 | grep -q '" + reason + "'").err()
+		return n.run("journalctl -b -u kubelet | grep -q 'back-off.*container=etcd' && " +
+			"etcdha host log etcd --lines=50 | grep -q '" + reason + "'").err()
 	})
 }
 

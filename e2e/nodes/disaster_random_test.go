@@ -160,7 +160,8 @@ func (d *disaster) strike() {
 		case damaged:
 			n.must("cd /var/lib/etcd/member; " + pick(d.random, damages...))
 		case cutOff:
-			n.must("for chain in 'INPUT -i eth0 ! -s' 'OUTPUT -o eth0 ! -d'; do iptables -A $chain 192.0.2.254 -p tcp -m multiport --ports 2379,2380 -j DROP; done")
+			n.must("for chain in 'INPUT -i eth0 ! -s' 'OUTPUT -o eth0 ! -d'; do iptables " +
+				"-A $chain 192.0.2.254 -p tcp -m multiport --ports 2379,2380 -j DROP; done")
 		case refusing:
 			n.must("systemctl stop ssh")
 		case foreign:
@@ -190,7 +191,8 @@ func (d *disaster) end() {
 		if !n.host.IsOn() {
 			continue
 		}
-		log, _ := n.host.Output(context.Background(), killEtcd+"; journalctl -u etcd -n 8 -o cat | cut -c -300; rm -rf /var/lib/etcd* "+etcdUnitFile)
+		log, _ := n.host.Output(context.Background(),
+			killEtcd+"; journalctl -u etcd -n 8 -o cat | cut -c -300; rm -rf /var/lib/etcd* "+etcdUnitFile)
 		if d.t.Failed() {
 			d.logf("log of %s:\n%s", n.name, log)
 		}

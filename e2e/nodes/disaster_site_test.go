@@ -32,7 +32,8 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
-// A site has hosts with systemd and sshd, on which units run etcd. The test writes in place of Kubernetes, so that a disaster takes seconds.
+// A site has hosts with systemd and sshd, on which units run etcd.
+// The test writes in place of Kubernetes, so that a disaster takes seconds.
 type site struct {
 	*cluster
 	ca, otherCA *pkitest.CA
@@ -153,7 +154,11 @@ const writtenPrefix = "/registry/secrets/"
 // read returns the written keys, by a request that needs a quorum.
 func (in *installation) read(n *node) (answer *pb.RangeResponse, err error) {
 	err = in.request(n, func(ctx context.Context, kv pb.KVClient) (err error) {
-		answer, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte(writtenPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(writtenPrefix)), KeysOnly: true})
+		answer, err = kv.Range(ctx, &pb.RangeRequest{
+			Key:      []byte(writtenPrefix),
+			RangeEnd: []byte(clientv3.GetPrefixRangeEnd(writtenPrefix)),
+			KeysOnly: true,
+		})
 		return err
 	})
 	return answer, err

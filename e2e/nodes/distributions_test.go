@@ -176,7 +176,10 @@ func (d distribution) recoversByRunbook(hosts []*node) {
 func TestOtherTools(t *testing.T) {
 	t.Parallel()
 	n := newLab(t).boot("w1")
-	for name, mark := range map[string]string{"Talos": "/system/secrets/etcd", "OpenShift": "/etc/kubernetes/static-pod-resources/etcd-certs"} {
+	for name, mark := range map[string]string{
+		"Talos":     "/system/secrets/etcd",
+		"OpenShift": "/etc/kubernetes/static-pod-resources/etcd-certs",
+	} {
 		n.must("mkdir -p " + mark)
 		refusal := n.prints("etcdha member join", 11, name+" manages etcd")
 		if name == "OpenShift" {

@@ -68,7 +68,8 @@ func (n *node) kubeadmPhases(etcdArgs string, phases ...string) {
 func asStaticPod(n *node, state string, members ...*node) {
 	n.t.Helper()
 	n.runKubeletAlone()
-	n.kubeadmPhases(fmt.Sprintf("{name: initial-cluster, value: %q}, {name: initial-cluster-state, value: %s}", initialCluster(members), state), "etcd local")
+	n.kubeadmPhases(fmt.Sprintf("{name: initial-cluster, value: %q}, {name: initial-cluster-state, value: %s}",
+		initialCluster(members), state), "etcd local")
 }
 
 func (n *node) runKubeletAlone() {
@@ -83,7 +84,8 @@ staticPodPath: /etc/kubernetes/manifests
 imageGCHighThresholdPercent: 100
 evictionHard: {nodefs.available: "0%"}
 `)
-	n.write("/etc/systemd/system/kubelet.service.d/alone.conf", "[Service]\nExecStart=\nExecStart=/usr/bin/kubelet --config=/var/lib/kubelet/config.yaml $KUBELET_EXTRA_ARGS\n")
+	n.write("/etc/systemd/system/kubelet.service.d/alone.conf",
+		"[Service]\nExecStart=\nExecStart=/usr/bin/kubelet --config=/var/lib/kubelet/config.yaml $KUBELET_EXTRA_ARGS\n")
 	n.must("mkdir -p /etc/kubernetes/manifests; systemctl daemon-reload; systemctl enable --now kubelet")
 }
 
@@ -124,7 +126,8 @@ func clientURLs(members ...*node) string {
 // hasVoters waits until exactly these members vote and are healthy.
 func (c *cluster) hasVoters(members ...*node) {
 	c.t.Helper()
-	members[0].eventually(fmt.Sprintf("etcdha member status --endpoints=%s%s | tee /dev/stderr | grep '^%d voters, %[3]d healthy'", clientURLs(members...), asMember, len(members)))
+	members[0].eventually(fmt.Sprintf("etcdha member status --endpoints=%s%s | tee /dev/stderr | grep '^%d voters, %[3]d healthy'",
+		clientURLs(members...), asMember, len(members)))
 }
 
 // loseData stops all of these members before it empties their disks: a running member would send its data to the others.

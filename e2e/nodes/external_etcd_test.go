@@ -95,7 +95,8 @@ func (m *move) toExternal() {
 		n.must("test ! -e " + etcdFile + "; test ! -e /var/lib/etcd/member")
 	}
 	m.until("the audit finds the external etcd without flags", func() error {
-		return cp1.run(`etcdha audit --only=etcd-members -w json > audit.json; cat audit.json; grep -q 'external etcd.*"verdict":"ok"' audit.json`).err()
+		return cp1.run(
+			`etcdha audit --only=etcd-members -w json > audit.json; cat audit.json; grep -q 'external etcd.*"verdict":"ok"' audit.json`).err()
 	})
 	m.writer.mayPause.Store(true) // the only member restarts
 	defer m.writer.mayPause.Store(false)
@@ -115,7 +116,8 @@ func (m *move) toStacked() {
 	m.external.must("touch removal.log")
 	removal := m.external.start("set -e; exec 2>removal.log\n" + m.lines("4. Remove the external members"))
 	m.until("the removal says what to run on each node", func() error {
-		return m.external.run("cat removal.log; grep 'apiserver rewire .*# on cp1' removal.log && grep 'apiserver rewire .*# on cp2' removal.log").err()
+		return m.external.run(
+			"cat removal.log; grep 'apiserver rewire .*# on cp1' removal.log && grep 'apiserver rewire .*# on cp2' removal.log").err()
 	})
 	for _, n := range m.planes {
 		cp1.lists(memberNames, "cp1", "cp2", m.external.name)
@@ -126,7 +128,8 @@ func (m *move) toStacked() {
 	}
 
 	cp1.lists(memberNames, "cp1", "cp2")
-	if state := m.external.run("systemctl is-active etcd; systemctl is-enabled etcd").stdout; strings.HasPrefix(state, "activ") || !strings.Contains(state, "disabled") {
+	state := m.external.run("systemctl is-active etcd; systemctl is-enabled etcd").stdout
+	if strings.HasPrefix(state, "activ") || !strings.Contains(state, "disabled") {
 		t.Errorf("the unit of the external etcd is %s", state)
 	}
 	for _, n := range m.planes {

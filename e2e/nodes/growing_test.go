@@ -93,8 +93,8 @@ func (c *cluster) consistsOf(nodes ...*node) {
 	first.lists(`etcdha loadbalancer --render=haproxy | grep -oP '^\s*server \S+ \K[0-9.]+'`, addresses...)
 }
 
-// rewiresWithoutEtcd boots a node without its etcd, so that its kubelet never reaches an apiserver. rewire makes the apiserver use the other
-// members. Then its own member is replaced, and rollback makes it use that again.
+// rewiresWithoutEtcd boots a node without its etcd, so that its kubelet never reaches an apiserver. rewire makes the apiserver use the
+// other members. Then its own member is replaced, and rollback makes it use that again.
 func (c *cluster) rewiresWithoutEtcd(n, other, another *node) {
 	t := c.t
 	member := func() string { return other.must("etcdha member list | grep ' " + n.name + ",' | cut -d , -f 1") }

@@ -35,8 +35,8 @@ func (n *node) ownKubectl(arguments string) string {
 	return "kubectl --server=https://" + n.address + ":7443 " + arguments
 }
 
-// describeNode prints what kubeadm has made of a host, each line with the name of its source. It omits keys, the members that etcd was started with,
-// what controllers add to a Node later, and two files in which kubeadm init and kubeadm join differ.
+// describeNode prints what kubeadm has made of a host, each line with the name of its source. It omits keys, the members that etcd was
+// started with, what controllers add to a Node later, and two files in which kubeadm init and kubeadm join differ.
 const describeNode = `cd /etc/kubernetes
 kubectl get node "$NODE" -o go-template='{{range $k, $v := .metadata.labels}}label {{$k}}={{$v}}
 {{end}}{{range $k, $v := .metadata.annotations}}annotation {{$k}}={{$v}}
@@ -72,8 +72,10 @@ func (c *cluster) joinedPortrait(n, via *node) []string {
 	n.must(line + " --apiserver-bind-port=7443 --patches=" + patchesDir + " --ignore-preflight-errors=SystemVerification")
 	lines := n.portrait()
 	for _, want := range []string{
-		"label node-role.kubernetes.io/control-plane=", "taint node-role.kubernetes.io/control-plane:NoSchedule", "imageGCHighThresholdPercent: 100", "maxPods: 42",
-		"--secure-port=7443", "patched: etcd", "--initial-cluster-state=existing", "client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem",
+		"label node-role.kubernetes.io/control-plane=", "taint node-role.kubernetes.io/control-plane:NoSchedule",
+		"imageGCHighThresholdPercent: 100", "maxPods: 42",
+		"--secure-port=7443", "patched: etcd", "--initial-cluster-state=existing",
+		"client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem",
 	} {
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasSuffix(line, want) }) {
 			c.t.Errorf("%s lacks %q:\n%s", n.name, want, strings.Join(lines, "\n"))
@@ -90,7 +92,8 @@ func (n *node) equals(joined []string, same ...string) {
 	}
 }
 
-// kubeadmObjects returns the objects that kubeadm init would replace. Each has its revision, or its generation if a controller writes its status.
+// kubeadmObjects returns the objects that kubeadm init would replace.
+// Each has its revision, or its generation if a controller writes its status.
 func (n *node) kubeadmObjects() string {
 	n.t.Helper()
 	var printed string

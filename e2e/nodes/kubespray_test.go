@@ -97,7 +97,8 @@ func (n *node) lacksFilesOfKubespray() {
 // asKubespray starts a unit with the files that Kubespray writes, for a program and a pair of ports.
 func asKubespray(hosts []*node, unit, program string, client, peer int) {
 	for _, n := range hosts {
-		n.must(fmt.Sprintf("mkdir -p %s; cd %[1]s; cp ~/pki/ca.crt ca.pem; cp ~/pki/ca.key ca-key.pem; cp ~/pki/peer.crt member-%s.pem; cp ~/pki/peer.key member-%[2]s-key.pem", kubespraySSL, n.name))
+		n.must(fmt.Sprintf("mkdir -p %s; cd %[1]s; cp ~/pki/ca.crt ca.pem; cp ~/pki/ca.key ca-key.pem; "+
+			"cp ~/pki/peer.crt member-%s.pem; cp ~/pki/peer.key member-%[2]s-key.pem", kubespraySSL, n.name))
 		settings := fmt.Sprintf(`ETCD_NAME=%s
 ETCD_DATA_DIR=/var/lib/%s
 ETCD_LISTEN_CLIENT_URLS=https://%[3]s:%[4]d,https://127.0.0.1:%[4]d
@@ -110,11 +111,14 @@ ETCD_HEARTBEAT_INTERVAL=300
 ETCD_ELECTION_TIMEOUT=3000
 `, n.name, unit, n.address, client, peer, strings.ReplaceAll(initialCluster(hosts), ":2380", fmt.Sprint(":", peer)))
 		for _, of := range []string{"ETCD", "ETCD_PEER"} {
-			settings += fmt.Sprintf("%s_TRUSTED_CA_FILE=%s/ca.pem\n%[1]s_CERT_FILE=%[2]s/member-%[3]s.pem\n%[1]s_KEY_FILE=%[2]s/member-%[3]s-key.pem\n", of, kubespraySSL, n.name)
+			settings += fmt.Sprintf(
+				"%s_TRUSTED_CA_FILE=%s/ca.pem\n%[1]s_CERT_FILE=%[2]s/member-%[3]s.pem\n%[1]s_KEY_FILE=%[2]s/member-%[3]s-key.pem\n",
+				of, kubespraySSL, n.name)
 		}
 		n.write("/etc/"+unit+".env", settings)
 		n.write("/etc/systemd/system/"+unit+".service",
-			"[Service]\nEnvironmentFile=/etc/"+unit+".env\nExecStart="+program+"\nRestart=always\nRestartSec=3\n[Install]\nWantedBy=multi-user.target\n")
+			"[Service]\nEnvironmentFile=/etc/"+unit+".env\nExecStart="+program+
+				"\nRestart=always\nRestartSec=3\n[Install]\nWantedBy=multi-user.target\n")
 		n.must("systemctl enable --now " + unit)
 	}
 	hosts[0].eventually(fmt.Sprintf("etcdha member status --endpoints=https://127.0.0.1:%d | grep '^3 voters, 3 healthy'", client))

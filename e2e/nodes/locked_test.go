@@ -20,7 +20,8 @@ func TestRecoverFromHiddenBackups(t *testing.T) {
 	expect.NoError(t, os.WriteFile(n.disk("/root/versitygw"), program, 0o700))
 	n.must("mkdir objects versions")
 	n.start("ROOT_ACCESS_KEY=test ROOT_SECRET_KEY=testtest ./versitygw --port 127.0.0.1:7070 --versioning-dir /root/versions /root/objects")
-	const bucket = "curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u test:testtest -H x-amz-content-sha256:UNSIGNED-PAYLOAD http://127.0.0.1:7070/locked"
+	const bucket = "curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u test:testtest " +
+		"-H x-amz-content-sha256:UNSIGNED-PAYLOAD http://127.0.0.1:7070/locked"
 	const env = "export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=testtest ETCDHA_ENCRYPT_TO=none " +
 		"ETCDHA_STORE='s3://locked/etcd?endpoint=http://127.0.0.1:7070&path-style=true&lock-mode=COMPLIANCE&lock-for=1d'; "
 	n.eventually(bucket + " -X PUT -H x-amz-bucket-object-lock-enabled:true")

@@ -55,7 +55,8 @@ echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin; rm "$(type -P etcdh
 			t.Errorf("%s has %q, expected the ConfigMap from the log and no copy of etcdha", n.name, got)
 		}
 	}
-	if got := cp2.must("etcdha member list | cut -d , -f 3,4,6 | sort"); got != " cp3, https://three.example:2380, false\n second, https://two.example:2380, false\n" {
+	got := cp2.must("etcdha member list | cut -d , -f 3,4,6 | sort")
+	if got != " cp3, https://three.example:2380, false\n second, https://two.example:2380, false\n" {
 		t.Errorf("the members are\n%s", got)
 	}
 	c.until("the load balancer leads to the new hosts", func() error { return cp2.run("kubectl delete node cp1 --ignore-not-found").err() })
@@ -68,10 +69,12 @@ echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin; rm "$(type -P etcdh
 	cp3.equals(joined, "DNS:three.example", "DNS:cp3", "three.example", cp3.address)
 	c.serves()
 	c.until("the DaemonSet of etcdha has a Pod on each node", func() error {
-		return cp2.run(`kubectl -n kube-system get pods -l app.kubernetes.io/name=etcdha -o custom-columns=:spec.nodeName --no-headers | sort | xargs | grep 'cp2 cp3 cp4$'`).err()
+		return cp2.run(`kubectl -n kube-system get pods -l app.kubernetes.io/name=etcdha ` +
+			`-o custom-columns=:spec.nodeName --no-headers | sort | xargs | grep 'cp2 cp3 cp4$'`).err()
 	})
 	c.until("the audit notices that these Pods have no image", func() error {
-		if r := cp2.run("etcdha audit --only=backup-scheduled"); !strings.Contains(r.stdout, "DaemonSet kube-system/etcdha takes no backups: none of its Pods is ready") {
+		r := cp2.run("etcdha audit --only=backup-scheduled")
+		if !strings.Contains(r.stdout, "DaemonSet kube-system/etcdha takes no backups: none of its Pods is ready") {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil

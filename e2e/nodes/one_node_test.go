@@ -35,7 +35,8 @@ etcdha snapshot save --store=` + store)
 	if after := cp1.must(other); after != before {
 		t.Errorf("the etcd of the Pod was process %s, and is %s", before, after)
 	}
-	cp1.eventually("kubectl delete --namespace=kube-system pod/etcd --wait=false --ignore-not-found") // the load balancer has to notice that the apiserver is back
+	// the load balancer has to notice that the apiserver is back
+	cp1.eventually("kubectl delete --namespace=kube-system pod/etcd --wait=false --ignore-not-found")
 
 	c.logf("the guard is taken back if etcd does not start, and otherwise ends when the API is back")
 	guardIsTakenBack(cp1)
@@ -121,7 +122,10 @@ func processOf(pod string) string {
 
 // guardIsTakenBack guards a node whose etcd does not start again, because a part of its log is missing. The old manifest comes back.
 func guardIsTakenBack(n *node) {
-	const manifest, stray = "/etc/kubernetes/manifests/etcd.yaml", "/var/lib/etcd/member/wal/00000000000000f{0-00000000000000f0,f-00000000000000ff}.wal"
+	const (
+		manifest = "/etc/kubernetes/manifests/etcd.yaml"
+		stray    = "/var/lib/etcd/member/wal/00000000000000f{0-00000000000000f0,f-00000000000000ff}.wal"
+	)
 	before := n.read(manifest)
 	n.must("touch " + stray)
 	guard := n.start("etcdha member guard --yes --wait=20s")

@@ -14,7 +14,8 @@ import (
 )
 
 // cronJobStore has the flags with which the node reads the store of testdata/cronjobs.yaml.
-const cronJobStore = " --store /var/backups/etcd --cluster production --verify-key secrets/signing/verify.pem --identity secrets/age/identity.txt"
+const cronJobStore = " --store /var/backups/etcd --cluster production " +
+	"--verify-key secrets/signing/verify.pem --identity secrets/age/identity.txt"
 
 // runsCronJobs runs each job in the pod of its CronJob, which has only the keys of that job. The printed commands make the Secrets.
 func (o operator) runsCronJobs() {
@@ -43,7 +44,8 @@ openssl pkey -in secrets/signing/sign.pem -pubout -out secrets/signing/verify.pe
 
 func (o operator) removesCronJobs() {
 	o.t.Helper()
-	o.types("kubectl -n kube-system delete cronjobs,configmaps,serviceaccounts,clusterroles,clusterrolebindings -l app.kubernetes.io/name=etcdha")
+	o.types(
+		"kubectl -n kube-system delete cronjobs,configmaps,serviceaccounts,clusterroles,clusterrolebindings -l app.kubernetes.io/name=etcdha")
 }
 
 // runsJob makes a Job of a CronJob, and waits until it has succeeded or failed.
@@ -74,7 +76,9 @@ func (o operator) records(job string) []status.Record {
 func (o operator) keepsItsKeys() {
 	o.t.Helper()
 	var kept []string
-	for _, name := range []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"} {
+	for _, name := range []string{
+		"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key",
+	} {
 		kept = append(kept, "same  /etc/kubernetes/pki/"+name+"\n")
 	}
 	o.sees("etcdha restore files latest"+cronJobStore, kept...)

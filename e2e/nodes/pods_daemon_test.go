@@ -65,7 +65,8 @@ func (o operator) runsDaemonSet() {
 	}
 	o.types(passesLivenessProbe("daemonset/etcdha"))
 	const pods = "kubectl -n kube-system get pods -l app.kubernetes.io/name=etcdha -o jsonpath="
-	o.types("id=$(" + pods + "'{.items[0].status.containerStatuses[0].containerID}'); ctr -n k8s.io tasks kill --signal TERM ${id#containerd://}")
+	o.types("id=$(" + pods + "'{.items[0].status.containerStatuses[0].containerID}'); " +
+		"ctr -n k8s.io tasks kill --signal TERM ${id#containerd://}")
 	o.cluster.until("the daemon has ended with code 0", func() error { return o.prints(pods+"'{..terminated.reason}'", "Completed") })
 	o.types("kubectl delete -f etcdha-objects.yaml")
 	o.podsEnd()

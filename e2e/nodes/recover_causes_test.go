@@ -78,7 +78,9 @@ func TestRecoverARebuiltCluster(t *testing.T) {
 	w2.issue(s.ca, "server", w2.address)
 	w2.issue(s.ca, "peer", w2.address)
 	w2.write(etcdUnitFile, unitOf(w2, "existing", w1, w2))
-	w1.eventually(fmt.Sprintf("etcdctl --cacert=%s/ca.crt --cert=%[1]s/peer.crt --key=%[1]s/peer.key member add w2 --learner --peer-urls=https://%s:2380", pkiDir, w2.address))
+	w1.eventually(fmt.Sprintf(
+		"etcdctl --cacert=%s/ca.crt --cert=%[1]s/peer.crt --key=%[1]s/peer.key member add w2 --learner --peer-urls=https://%s:2380",
+		pkiDir, w2.address))
 	w2.must("etcdha host start etcd")
 	w1.eventually("etcdha member list | grep ', w2, .*true'")
 	w2.eventually("etcdha recover --yes | grep 'w2 *learner'")

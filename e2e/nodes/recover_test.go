@@ -17,8 +17,8 @@ const (
 	anyLoss     = " --lose-after=2020-01-01T00:00:00Z"
 )
 
-// One line brings back a control plane whose external etcd runs in units: from a backup and its log, while a host fails, and while the command
-// is killed again and again.
+// One line brings back a control plane whose external etcd runs in units: from a backup and its log, while a host fails, and while the
+// command is killed again and again.
 func TestRecoverAnExternalEtcd(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)
@@ -80,7 +80,8 @@ func (r *recovery) fromTheLog() {
 
 	r.logf("the members bootstrap an empty cluster, which the apiserver serves")
 	atOnce(startEmpty, r.members...)
-	r.cp1.eventually("kubectl --server=https://cp1:6443 --kubeconfig=/etc/kubernetes/super-admin.conf --request-timeout=10s get configmap kept 2>&1 | grep NotFound")
+	r.cp1.eventually("kubectl --server=https://cp1:6443 --kubeconfig=/etc/kubernetes/super-admin.conf " +
+		"--request-timeout=10s get configmap kept 2>&1 | grep NotFound")
 	recovering := r.cp1.start(recoverLine + anyLoss)
 	var restored int
 	r.until("a member has the restored data", func() error {
@@ -119,9 +120,11 @@ func (r *recovery) whileKilled() {
 // withoutEvents gives the apiserver a second etcd for events that has lost its data. As with Kubespray, that bootstraps no cluster.
 func (r *recovery) withoutEvents() {
 	members := r.members[:2]
-	atOnce("sed 's/:2379/:2383/g; s/:2380/:2382/g; s|lib/etcd|&-events|; s/state=new/state=existing/' "+etcdUnitFile+" >/etc/systemd/system/etcd-events.service", members...)
+	atOnce("sed 's/:2379/:2383/g; s/:2380/:2382/g; s|lib/etcd|&-events|; s/state=new/state=existing/' "+
+		etcdUnitFile+" >/etc/systemd/system/etcd-events.service", members...)
 	servers := strings.NewReplacer(":2379", ":2383", ",", ";").Replace(clientURLs(members...))
-	r.cp1.must(`etcdha host stop apiserver; sed -i 's|^    - kube-apiserver$|&\n    - --etcd-servers-overrides=/events#` + servers + `|' /etc/kubernetes/kube-apiserver.yaml`)
+	r.cp1.must(`etcdha host stop apiserver; sed -i 's|^    - kube-apiserver$|&\n    - ` +
+		`--etcd-servers-overrides=/events#` + servers + `|' /etc/kubernetes/kube-apiserver.yaml`)
 	r.cp1.recovers("", "ok    w1, w2: start the etcd for events without its data")
 	members[0].eventually("etcdctl --endpoints=https://127.0.0.1:2383 get --prefix --keys-only /registry/events/" + asMember + " | grep .")
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Two apiservers of an external etcd get other servers while a client writes: by commands that fail, are killed or run at once, and by agents.
-// The agents run beside the service. The apiservers never restart at the same time.
+// Two apiservers of an external etcd get other servers while a client writes: by commands that fail, are killed or run at once, and by
+// agents. The agents run beside the service. The apiservers never restart at the same time.
 func TestRewiring(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)
@@ -60,7 +60,8 @@ func (r *rewiring) failsBeforeTheChange() {
 		}
 	}
 	w3 := r.members[2]
-	w3.must("sed -i.right 's, --trusted-ca-file=[^ ]*, --trusted-ca-file=" + etcdPKI + "/server.crt,' " + etcdUnitFile + "; etcdha host restart etcd")
+	w3.must("sed -i.right 's, --trusted-ca-file=[^ ]*, --trusted-ca-file=" + etcdPKI + "/server.crt,' " +
+		etcdUnitFile + "; etcdha host restart etcd")
 	fails(clientURLs(w3))
 	w3.must("mv " + etcdUnitFile + "{.right,}; etcdha host restart etcd")
 	r.hasVoters(r.members...)
@@ -75,7 +76,8 @@ func (r *rewiring) failsBeforeTheChange() {
 	r.cp1.must("umount " + copies)
 }
 
-// isTakenBack stops the only server of a new list after the file was written. The command reverts the change, or the next one if it is killed.
+// isTakenBack stops the only server of a new list after the file was written.
+// The command reverts the change, or the next one if it is killed.
 func (r *rewiring) isTakenBack() {
 	w3, before := r.members[2], r.cp1.read(apiserverFile)
 	reverted := func() {
@@ -101,7 +103,8 @@ func (r *rewiring) isTakenBack() {
 	reverted()
 }
 
-// isKilled kills the command at each stage, and repeats it. TestKilledAnywhere of membership/apiserver kills it after every change of a file.
+// isKilled kills the command at each stage, and repeats it.
+// TestKilledAnywhere of membership/apiserver kills it after every change of a file.
 func (r *rewiring) isKilled() {
 	r.cp1.must("sed 's,server: .*,server: https://127.0.0.1:1,' /etc/kubernetes/admin.conf >dead.conf") // as with a lost first node
 	for i, stages := range [][]string{{"check the etcd servers", "locked", "waiting: process"}, {"not ready"}, {"ready after"}} {

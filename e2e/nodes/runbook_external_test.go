@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
-// The runbook of a control plane with an external etcd in static pods is typed after each disaster in it. kubelet runs one apiserver, and systemd
-// the other one.
+// The runbook of a control plane with an external etcd in static pods is typed after each disaster in it. kubelet runs one apiserver, and
+// systemd the other one.
 func TestRunbookOfAnExternalEtcd(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)
@@ -58,7 +58,8 @@ func (n *node) runAPIServerLike(other *node) {
 	n.t.Helper()
 	flags := strings.ReplaceAll(other.must("pgrep -ax kube-apiserver | cut -d ' ' -f 3-"), "="+other.address, "="+n.address)
 	n.write("/etc/systemd/system/kube-apiserver.service",
-		"[Install]\nWantedBy=multi-user.target\n[Service]\nRestart=always\nRestartSec=5\nTimeoutStopSec=10\nExecStart=/usr/bin/kube-apiserver "+flags)
+		"[Install]\nWantedBy=multi-user.target\n[Service]\nRestart=always\nRestartSec=5\n"+
+			"TimeoutStopSec=10\nExecStart=/usr/bin/kube-apiserver "+flags)
 	n.must(`systemctl disable --now kubelet; cd /etc/kubernetes
 scp -r ` + other.name + `:{/etc/kubernetes/pki,kubeadm-init.yaml} .; rm pki/apiserver.{crt,key}
 kubeadm init phase certs apiserver --config=kubeadm-init.yaml; systemctl enable --now kube-apiserver`)
@@ -105,7 +106,8 @@ func (b *book) goBack() {
 	var at string
 	for range 2 {
 		at = strings.TrimSpace(n.must("date -u -d '1 second' +%FT%TZ"))
-		n.eventually(`[[ $(kubectl -n kube-system get leases --no-headers -o custom-columns=:spec.renewTime | LC_ALL=C sort | grep ^2 | tail -n 1) > ` + at + " ]]")
+		n.eventually(`[[ $(kubectl -n kube-system get leases --no-headers -o custom-columns=:spec.renewTime | ` +
+			`LC_ALL=C sort | grep ^2 | tail -n 1) > ` + at + " ]]")
 	}
 	n.eventually("kubectl delete configmap kept --ignore-not-found")
 	b.known = strings.NewReplacer("2026-11-20T23:52:11Z", at, "etcdha recover", "etcdha recover --yes")
@@ -122,7 +124,8 @@ func (b *book) loseHosts() {
 	b.spare = []*node{cp1.cluster.bootEtcdHost("w4", cp1), cp1.cluster.bootEtcdHost("w5", cp1)}
 	// The printed manifest has the image of the etcd project. The other host gets a unit.
 	b.spare[0].runKubeletAlone()
-	b.spare[0].must(`ctr -n k8s.io images tag $(ctr -n k8s.io images ls -q | grep /etcd:) registry.k8s.io/etcd:v$(etcd --version | sed -n 's/etcd Version: //p')`)
+	b.spare[0].must(`ctr -n k8s.io images tag $(ctr -n k8s.io images ls -q | ` +
+		`grep /etcd:) registry.k8s.io/etcd:v$(etcd --version | sed -n 's/etcd Version: //p')`)
 	b.known = strings.NewReplacer("10.0.0.11", b.spare[0].address)
 
 	steps := b.take("All etcd hosts are lost")

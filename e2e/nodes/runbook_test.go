@@ -34,7 +34,13 @@ var (
 
 // readRunbook reads a runbook as a person does.
 func readRunbook(members, apiservers []*node, markdown string) *book {
-	b := &book{members: members, apiservers: apiservers, known: strings.NewReplacer(), steps: make(map[string][]bookStep), variables: make(map[string]string)}
+	b := &book{
+		members:    members,
+		apiservers: apiservers,
+		known:      strings.NewReplacer(),
+		steps:      make(map[string][]bookStep),
+		variables:  make(map[string]string),
+	}
 	title := ""
 	for line := range strings.Lines(markdown) {
 		if heading, ok := strings.CutPrefix(line, "## "); ok {
@@ -118,7 +124,8 @@ func (b *book) hosts(on runbook.Hosts, lost []*node) []*node {
 		return b.apiservers[:1]
 	case runbook.ServingAPIServers:
 		return slices.DeleteFunc(slices.Clone(b.apiservers), func(n *node) bool {
-			return n.run("test -e /etc/kubernetes/manifests/etcd.yaml && etcdha endpoint health --endpoints=https://127.0.0.1:2379 --command-timeout=30s").code != 0
+			return n.run("test -e /etc/kubernetes/manifests/etcd.yaml && etcdha endpoint health "+
+				"--endpoints=https://127.0.0.1:2379 --command-timeout=30s").code != 0
 		})
 	}
 	b.members[0].t.Fatalf("unknown hosts: %q", on)

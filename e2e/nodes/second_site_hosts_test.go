@@ -30,21 +30,29 @@ func startSiteStore(n *node) string {
 	server, err := os.ReadFile(filepath.Join(bin, "versitygw"))
 	expect.NoError(n.t, err)
 	expect.NoError(n.t, os.WriteFile(n.disk("/root/versitygw"), server, 0o700))
-	n.write("iam/users.json", fmt.Sprintf(`{"accessAccounts": {%q: {"access": %[1]q, "secret": %q, "role": "user"}}}`, siteReader, siteReaderSecret))
+	n.write("iam/users.json",
+		fmt.Sprintf(`{"accessAccounts": {%q: {"access": %[1]q, "secret": %q, "role": "user"}}}`, siteReader, siteReaderSecret))
 	n.runStore(siteWriterSecret)
 
 	endpoint := "http://" + n.address + ":7070"
 	client := s3.New(s3.Options{
-		Region: "us-east-1", BaseEndpoint: &endpoint, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider(siteWriter, siteWriterSecret, ""),
-		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: n.cluster.dial}},
+		Region:       "us-east-1",
+		BaseEndpoint: &endpoint,
+		UsePathStyle: true,
+		Credentials:  credentials.NewStaticCredentialsProvider(siteWriter, siteWriterSecret, ""),
+		HTTPClient:   &http.Client{Transport: &http.Transport{DialContext: n.cluster.dial}},
 	})
 	n.cluster.until("the store makes a bucket", func() error {
 		_, err := client.CreateBucket(n.t.Context(), &s3.CreateBucketInput{Bucket: aws.String("backups")})
 		return err
 	})
 
-	_, err = client.PutBucketPolicy(n.t.Context(), &s3.PutBucketPolicyInput{Bucket: aws.String("backups"), Policy: aws.String(`{"Statement": [{"Effect": "Allow",
-		"Principal": {"AWS": ["` + siteReader + `"]}, "Action": ["s3:ListBucket", "s3:GetObject"], "Resource": ["arn:aws:s3:::backups", "arn:aws:s3:::backups/*"]}]}`)})
+	_, err = client.PutBucketPolicy(n.t.Context(), &s3.PutBucketPolicyInput{
+		Bucket: aws.String("backups"),
+		Policy: aws.String(`{"Statement": [{"Effect": "Allow",
+		"Principal": {"AWS": ["` + siteReader + `"]}, "Action": ["s3:ListBucket", "s3:GetObject"], ` +
+			`"Resource": ["arn:aws:s3:::backups", "arn:aws:s3:::backups/*"]}]}`),
+	})
 	expect.NoError(n.t, err)
 	return "s3://backups/etcd?endpoint=" + endpoint + "&path-style=true&region=us-east-1"
 }
@@ -97,7 +105,8 @@ func (s *sites) save() {
 
 // filled replaces the words in capitals in lines of the manual for a host. kubeadm refuses the cgroups of some machines.
 func (s *sites) filled(n *node, lines string) string {
-	return strings.NewReplacer(`"URL"`, `"`+s.store+`"`, "=URL", "='"+s.store+"'", "READER", siteReader, "PASSWORD", siteReaderSecret, " ID ", " "+s.backup+" ", "ADDRESS", n.address,
+	return strings.NewReplacer(`"URL"`, `"`+s.store+`"`, "=URL", "='"+s.store+"'", "READER", siteReader,
+		"PASSWORD", siteReaderSecret, " ID ", " "+s.backup+" ", "ADDRESS", n.address,
 		"kubeadm init --config", "kubeadm init --ignore-preflight-errors=SystemVerification --config").Replace(lines)
 }
 

@@ -22,9 +22,9 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
-// A site is lost under writes, with all its disks. A host that has followed its store serves the same objects, by the lines of docs/second-site.md,
-// and another node joins it. When these are lost too, a new host takes over by the lines of docs/restore.md, and then one by those of the
-// runbook. A spare host restores the same data when the store is gone.
+// A site is lost under writes, with all its disks. A host that has followed its store serves the same objects, by the lines of
+// docs/second-site.md, and another node joins it. When these are lost too, a new host takes over by the lines of docs/restore.md, and then
+// one by those of the runbook. A spare host restores the same data when the store is gone.
 func TestSecondSite(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
@@ -123,9 +123,11 @@ func (s *sites) findsDeleted(h standbyHost) {
 	s.first.must(s.first.ownKubectl("delete configmap doomed"))
 	later := s.creates("later")
 	h.awaits(s.backup, later)
-	const etcdctl = "cd /etc/kubernetes/pki/etcd; etcdctl --cacert=ca.crt --cert=healthcheck-client.crt --key=healthcheck-client.key --command-timeout=1m --dial-timeout=1m "
+	const etcdctl = "cd /etc/kubernetes/pki/etcd; etcdctl --cacert=ca.crt --cert=healthcheck-client.crt " +
+		"--key=healthcheck-client.key --command-timeout=1m --dial-timeout=1m "
 	s.first.must(fmt.Sprint(etcdctl, "compact --physical ", later))
-	if live := s.first.run(fmt.Sprint(etcdctl, "get /registry/configmaps/default/doomed --rev=", created)); !strings.Contains(live.stderr, "has been compacted") {
+	live := s.first.run(fmt.Sprint(etcdctl, "get /registry/configmaps/default/doomed --rev=", created))
+	if !strings.Contains(live.stderr, "has been compacted") {
 		t.Fatalf("the cluster still has it: %+v", live)
 	}
 	s.until("the log has the compaction", func() error {
@@ -137,10 +139,15 @@ func (s *sites) findsDeleted(h standbyHost) {
 
 	const deletion = `(\d+) +deleted +configmaps/doomed`
 	deleted := numberIn(t, deletion, h.must(withStore(t, "etcdha snapshot log --since 1h -n default")))
-	if again := numberIn(t, deletion, h.must(withStore(t, fmt.Sprint("etcdha snapshot log --rev ", deleted)))); again != deleted || deleted <= created {
+	again := numberIn(t, deletion, h.must(withStore(t, fmt.Sprint("etcdha snapshot log --rev ", deleted))))
+	if again != deleted || deleted <= created {
 		t.Errorf("created at revision %d, and deleted at %d or %d", created, deleted, again)
 	}
-	for moment, exists := range map[string]bool{fmt.Sprint("--before ", deleted): true, "--at " + existed: true, fmt.Sprint("--rev ", deleted): false} {
+	for moment, exists := range map[string]bool{
+		fmt.Sprint("--before ", deleted): true,
+		"--at " + existed:                true,
+		fmt.Sprint("--rev ", deleted):    false,
+	} {
 		r := h.run(withStore(t, "etcdha snapshot extract configmaps/doomed -n default "+moment))
 		if found := strings.Contains(r.stdout, "name: doomed\n"); found != exists {
 			t.Errorf("%s: the ConfigMap exists: got %t, want %t\n%+v", moment, found, exists, r)
@@ -169,7 +176,8 @@ func writeAndRemember(n *node) (stop func() []rememberedWrite) {
 
 	ctx, cancel := context.WithCancel(n.t.Context())
 	create := func() (w rememberedWrite, ok bool) {
-		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, config.Host+"/api/v1/namespaces/default/configmaps", strings.NewReader(`{"metadata":{"generateName":"written-"}}`))
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, config.Host+"/api/v1/namespaces/default/configmaps",
+			strings.NewReader(`{"metadata":{"generateName":"written-"}}`))
 		request.Header.Set("Content-Type", "application/json")
 		response, err := client.Do(request)
 		if err != nil {

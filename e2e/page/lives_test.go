@@ -50,7 +50,8 @@ func TestPageUpdatesItself(t *testing.T) {
 	if after := eval[float64](b, "window.scrollY"); after < before {
 		t.Errorf("the scroll position has changed from %f to %f", before, after)
 	}
-	if got := eval[[]string](b, `[document.title, document.querySelector("#icon").getAttribute("href")]`); !slices.Equal(got, []string{"production: danger · etcdha", "/danger.svg"}) {
+	got := eval[[]string](b, `[document.title, document.querySelector("#icon").getAttribute("href")]`)
+	if !slices.Equal(got, []string{"production: danger · etcdha", "/danger.svg"}) {
 		t.Errorf("the tab shows %q", got)
 	}
 }
@@ -194,7 +195,8 @@ func TestKeyboardNavigation(t *testing.T) {
 	}
 
 	b.refresh()
-	if got := eval[[]string](b, `[document.querySelector("#readout").innerText, document.activeElement.id]`); !slices.Equal(got, []string{damaged, "lane-0"}) {
+	got := eval[[]string](b, `[document.querySelector("#readout").innerText, document.activeElement.id]`)
+	if !slices.Equal(got, []string{damaged, "lane-0"}) {
 		t.Errorf("after a refresh it reads %q", got)
 	}
 }
@@ -230,7 +232,8 @@ func TestWithoutScripts(t *testing.T) {
 // Markup in names is shown as text, and the content security policy allows no scripts in the page.
 func TestMarkupIsShownAsText(t *testing.T) {
 	t.Parallel()
-	const hostile = `"'><script>document.title = "owned"</script><img src=x onerror="document.title = 'owned'"><svg onload="document.title = 'owned'">`
+	const hostile = `"'><script>document.title = "owned"</script><img src=x ` +
+		`onerror="document.title = 'owned'"><svg onload="document.title = 'owned'">`
 	c := statustest.In("one store down", hostile)
 	c.Stores[0].Err, c.Members[0].Name, c.Members[0].Err, c.Members[0].Zone = hostile, hostile, hostile, hostile
 	c.Troubles = []status.Trouble{{Time: statustest.Now, What: hostile, Err: hostile, Hint: hostile}}

@@ -58,7 +58,8 @@ const misaligned = `[
 ]`
 
 // pictured has the situations with a screenshot, because each takes a second.
-var pictured = []string{"healthy", "fresh start", "quorum lost", "rehearsal failed", "audit failed", "overdue", "many members", "captured", "capture behind", "capture with a hole"}
+var pictured = []string{"healthy", "fresh start", "quorum lost", "rehearsal failed", "audit failed",
+	"overdue", "many members", "captured", "capture behind", "capture with a hole"}
 
 // In every situation, the page fits the screen and has enough contrast, in both schemes and widths. Colours
 // do not depend on the width.
@@ -73,7 +74,8 @@ func TestEverySituationCanBeRead(t *testing.T) {
 				w.becomes(situation.Cluster("production"))
 				b.do(chromedp.Navigate(url))
 				fits(b, situation.Name)
-				if told := eval[string](b, `document.querySelector(".verdict .mark").innerText`); !strings.EqualFold(strings.TrimSpace(told), situation.Level.String()) {
+				told := eval[string](b, `document.querySelector(".verdict .mark").innerText`)
+				if !strings.EqualFold(strings.TrimSpace(told), situation.Level.String()) {
 					t.Errorf("%s is shown as %q, want %s", situation.Name, told, situation.Level)
 				}
 				if slices.Contains(pictured, situation.Name) {
@@ -139,7 +141,8 @@ func fits(b *tab, what string) {
 	b.t.Helper()
 	if wide := eval[int](b, `document.documentElement.scrollWidth - document.documentElement.clientWidth`); wide > 0 {
 		b.t.Errorf("%s is %d pixels wider than the screen, by %v", what, wide,
-			eval[[]string](b, `[...document.querySelectorAll("main *")].filter((e) => e.getBoundingClientRect().right > document.documentElement.clientWidth + 1 && !e.closest(".scroll, svg")).slice(0, 5).map((e) => e.tagName + "." + e.className)`))
+			eval[[]string](b, `[...document.querySelectorAll("main *")].filter((e) => e.getBoundingClientRect().right > `+
+				`document.documentElement.clientWidth + 1 && !e.closest(".scroll, svg")).slice(0, 5).map((e) => e.tagName + "." + e.className)`))
 	}
 	for _, bad := range eval[[]string](b, misaligned) {
 		b.t.Errorf("%s: misaligned %s", what, bad)

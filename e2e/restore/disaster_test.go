@@ -244,8 +244,10 @@ func TestDiskFull_long(t *testing.T) {
 		t.Helper()
 		// With its own mount namespace, nothing has to be unmounted.
 		mount := t.TempDir()
-		shell := `mount -t tmpfs -o size=8m,mode=700 tmpfs "$0" && cd "$0" && ` + script + `; code=$?; echo "left:" $(find . -mindepth 1); exit $code`
-		stdout, stderr, code := e2etest.Run(t, "unshare", e2etest.With([]string{"--mount", "--map-root-user", "sh", "-c", shell, mount}, args...)...)
+		shell := `mount -t tmpfs -o size=8m,mode=700 tmpfs "$0" && ` +
+			`cd "$0" && ` + script + `; code=$?; echo "left:" $(find . -mindepth 1); exit $code`
+		stdout, stderr, code := e2etest.Run(t, "unshare",
+			e2etest.With([]string{"--mount", "--map-root-user", "sh", "-c", shell, mount}, args...)...)
 		return stdout + stderr, code
 	}
 
@@ -258,7 +260,8 @@ func TestDiskFull_long(t *testing.T) {
 	}{
 		{"no room for the spool", binary + " snapshot save --store /tmp --spool-dir . " + flags, "no room in", "left:\n", failed},
 		{"no room for the file", "echo old > s.db; " + binary + " snapshot save s.db " + flags, "no room in", "left: ./s.db\n", failed},
-		{"a store that fills up", binary + " snapshot save --store s --spool-dir " + filepath.Dir(good) + " " + flags, "no space left on device", "", unavailable},
+		{"a store that fills up", binary + " snapshot save --store s --spool-dir " +
+			filepath.Dir(good) + " " + flags, "no space left on device", "", unavailable},
 		{"no room for a data directory", binary + " restore " + good + " --data-dir d", "no room in d: ", "left:\n", failed},
 		{"a rehearsal without room", binary + " restore rehearse " + good + " --spool-dir .", "no room in", "left:\n", failed},
 	} {

@@ -47,7 +47,8 @@ func TestDrill_long(t *testing.T) {
 
 	for args, want := range map[string]string{"--members=1": "--drill needs --members 3 or 5",
 		"--keep": "--keep and --drill cannot be used together"} {
-		if _, stderr, code := e2etest.Etcdha(t, "restore", "rehearse", file, "--drill", args); code != 2 || !regexp.MustCompile(want).MatchString(stderr) {
+		_, stderr, code := e2etest.Etcdha(t, "restore", "rehearse", file, "--drill", args)
+		if code != 2 || !regexp.MustCompile(want).MatchString(stderr) {
 			t.Errorf("with %s: exit %d, %s", args, code, stderr)
 		}
 	}

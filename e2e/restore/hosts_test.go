@@ -38,10 +38,11 @@ func TestOneRestoreLineOnThreeHosts(t *testing.T) {
 		if err := os.Mkdir(host, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		out := runIn(t, host, e2etest.Tool("etcdha"), "snapshot", "restore", file, "--name="+name, "--initial-cluster="+strings.Join(initial, ","),
-			"--initial-advertise-peer-urls="+peers[name], "--data-dir=etcd")
+		out := runIn(t, host, e2etest.Tool("etcdha"), "snapshot", "restore", file, "--name="+name,
+			"--initial-cluster="+strings.Join(initial, ","), "--initial-advertise-peer-urls="+peers[name], "--data-dir=etcd")
 		clusters[regexp.MustCompile(`of cluster ([0-9a-f]+)`).FindStringSubmatch(out)[1]] = true
-		e2etest.StartEtcd(t, host, append(e2etest.PrintedFlags(t, out, name), "--listen-client-urls="+clients[name], "--advertise-client-urls="+clients[name]))
+		e2etest.StartEtcd(t, host,
+			append(e2etest.PrintedFlags(t, out, name), "--listen-client-urls="+clients[name], "--advertise-client-urls="+clients[name]))
 	}
 	client := e2etest.Connect(t, endpoints[:2]...)
 

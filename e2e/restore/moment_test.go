@@ -63,7 +63,13 @@ type witness struct {
 
 func newWitness(t *testing.T, c *e2etest.Cluster, seed uint64) *witness {
 	t.Logf("seed %d", seed)
-	return &witness{Cluster: c, rng: rand.New(rand.NewPCG(seed, 18)), seen: 1, content: make(map[int64][sha256.Size]byte), hashes: make(map[[2]int64]uint32)}
+	return &witness{
+		Cluster: c,
+		rng:     rand.New(rand.NewPCG(seed, 18)),
+		seen:    1,
+		content: make(map[int64][sha256.Size]byte),
+		hashes:  make(map[[2]int64]uint32),
+	}
 }
 
 func (w *witness) key() string { return fmt.Sprintf("/registry/pods/%02d", w.rng.IntN(40)) }
@@ -85,7 +91,8 @@ func (w *witness) change(t *testing.T) {
 		_, err = w.Client.Delete(t.Context(), "/registry/pods/0", clientv3.WithRange(w.key()))
 	case n < 8:
 		_, err = w.Client.Txn(t.Context()).Then(
-			clientv3.OpDelete("/registry/pods/3", clientv3.WithPrefix()), clientv3.OpPut("/registry/pods/0", "in a transaction"), clientv3.OpPut("/registry/other", "too"),
+			clientv3.OpDelete("/registry/pods/3", clientv3.WithPrefix()),
+			clientv3.OpPut("/registry/pods/0", "in a transaction"), clientv3.OpPut("/registry/other", "too"),
 		).Commit()
 	case n < 9 && w.seen > w.compact+20:
 		w.compact = w.seen - 15
@@ -229,8 +236,8 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 		"--name=m1", "--initial-cluster=m1=" + peer, "--initial-advertise-peer-urls=" + peer,
 	}, from...)...)
 
-	etcd := exec.Command(e2etest.Tool("etcd"+w.Version+"/etcd"), append(e2etest.PrintedFlags(t, out, "m1"), "--listen-client-urls="+address, "--advertise-client-urls="+address,
-		"--heartbeat-interval=50", "--election-timeout=500")...)
+	etcd := exec.Command(e2etest.Tool("etcd"+w.Version+"/etcd"), append(e2etest.PrintedFlags(t, out, "m1"), "--listen-client-urls="+address,
+		"--advertise-client-urls="+address, "--heartbeat-interval=50", "--election-timeout=500")...)
 	if err := etcd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -282,7 +289,8 @@ func (w *witness) hasNoEndlessLease(t *testing.T, client *clientv3.Client) {
 			if err != nil {
 				return err
 			}
-			return wait.That(len(now.Kvs) == 0 || now.Kvs[0].ModRevision != kv.ModRevision, "%s still exists, and its lease %x is %v", kv.Key, kv.Lease, left)
+			return wait.That(len(now.Kvs) == 0 || now.Kvs[0].ModRevision != kv.ModRevision,
+				"%s still exists, and its lease %x is %v", kv.Key, kv.Lease, left)
 		})
 	}
 }

@@ -47,7 +47,8 @@ func TestRestoreToAMinute(t *testing.T) {
 	}
 	c.Renew(t, start.Add(300*time.Second))
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", store)...)
-	stdout, stderr, code := e2etest.Etcdha(t, "snapshot", "log", "--since", start.Format(time.RFC3339), store, "--endpoints=http://127.0.0.1:1")
+	stdout, stderr, code := e2etest.Etcdha(t, "snapshot", "log",
+		"--since", start.Format(time.RFC3339), store, "--endpoints=http://127.0.0.1:1")
 	e2etest.ExpectAll(t, stderr, "the list has a gap: no backup contains the changes in this period")
 	inOrder := regexp.MustCompile(`(?s)created +namespaces/web.*deleted +namespaces/shop.*created +namespaces/later`)
 	e2etest.ExpectExit(t, code, 0, stderr)
@@ -72,7 +73,8 @@ func TestRestoreToAMinute(t *testing.T) {
 		"@" + at(-time.Minute); code != 2 || !strings.Contains(stderr, want) {
 		t.Errorf("exit %d, no hint %q:\n%s", code, want, stderr)
 	}
-	_, stderr, code = e2etest.Etcdha(t, "restore", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), store, "--data-dir", filepath.Join(t.TempDir(), "data"))
+	_, stderr, code = e2etest.Etcdha(t, "restore", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), store,
+		"--data-dir", filepath.Join(t.TempDir(), "data"))
 	if code != 2 || !strings.Contains(stderr, "was taken after") {
 		t.Errorf("a moment in the future: exit %d\n%s", code, stderr)
 	}

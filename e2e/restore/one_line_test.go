@@ -37,7 +37,8 @@ func TestTypedNamesStayOnOneLine(t *testing.T) {
 		}
 	}
 	for name, text := range map[string]string{
-		"kube-apiserver.yaml": "apiVersion: v1\nkind: Pod\nspec:\n  containers:\n  - name: kube-apiserver\n    command: [kube-apiserver]\n    args:\n" +
+		"kube-apiserver.yaml": "apiVersion: v1\nkind: Pod\nspec:\n  containers:\n" +
+			"  - name: kube-apiserver\n    command: [kube-apiserver]\n    args:\n" +
 			"    - --etcd-servers=" + c.Members[0].ClientURL + "\n",
 		"etcdha.yaml": "stores: {local: {url: store}}\nclusters:\n- name: production\n  endpoints: [" + c.Members[0].ClientURL + "]\n" +
 			"  tls: {caFile: " + c.Config().CACert + ", certFile: " + c.Config().Cert + ", keyFile: " + c.Config().Key + "}\n" +
@@ -72,7 +73,11 @@ func TestTypedNamesStayOnOneLine(t *testing.T) {
 		{0, "", []string{"daemon", "--once=snapshot", "--config=" + in("etcdha.yaml")}},
 		{0, "", []string{"apiserver", "show", "--file=" + in("kube-apiserver.yaml")}},
 		{0, "", []string{"apiserver", "rewire", "--offline", "--etcd-servers=https://192.0.2.1:2379", "--file=" + in("kube-apiserver.yaml")}},
-		{0, "nothing to do: ", []string{"apiserver", "rewire", "--offline", "--etcd-servers=https://192.0.2.1:2379", "--file=" + in("kube-apiserver.yaml")}},
+		{
+			0,
+			"nothing to do: ",
+			[]string{"apiserver", "rewire", "--offline", "--etcd-servers=https://192.0.2.1:2379", "--file=" + in("kube-apiserver.yaml")},
+		},
 		{0, "", e2etest.With(c.Flags(), "member", "apply", "--no-backup", "--target="+in("target.yaml"))},
 		{2, "no member ", e2etest.With(c.Flags(), "member", "remove", forged)},
 		{2, "no member ", e2etest.With(c.Flags(), "member", "promote", forged)},

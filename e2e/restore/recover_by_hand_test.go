@@ -120,8 +120,8 @@ func checkRestored(t *testing.T, data string, want map[string]string) {
 
 	e2etest.StartEtcd(t, filepath.Dir(data), []string{
 		"--data-dir=" + data, "--name=m1", "--initial-cluster=m1=" + peer, "--initial-advertise-peer-urls=" + peer,
-		"--listen-peer-urls=http://" + e2etest.FreeAddress(t), "--listen-client-urls=" + url, "--advertise-client-urls=" + url, "--unsafe-no-fsync",
-		"--heartbeat-interval=50", "--election-timeout=500",
+		"--listen-peer-urls=http://" + e2etest.FreeAddress(t), "--listen-client-urls=" + url, "--advertise-client-urls=" + url,
+		"--unsafe-no-fsync", "--heartbeat-interval=50", "--election-timeout=500",
 	})
 	client := e2etest.Connect(t, url)
 	e2etest.UntilItServes(t, client)
@@ -155,7 +155,8 @@ func TestRecoverByHandRefusesDamage_long(t *testing.T) {
 	refused := 0
 	for _, sealing := range sealings {
 		store := t.TempDir()
-		e2etest.MustEtcdha(t, e2etest.With(c.Flags(), append(sealing.flags(keys), "snapshot", "save", "--store="+store, "--sign-key="+keys.Sign)...)...)
+		e2etest.MustEtcdha(t,
+			e2etest.With(c.Flags(), append(sealing.flags(keys), "snapshot", "save", "--store="+store, "--sign-key="+keys.Sign)...)...)
 		dir := filepath.Dir(e2etest.OnlyFile(t, store, "manifest.json"))
 		keys.CopyTo(t, dir, true)
 		sound := filepath.Join(t.TempDir(), "backup")

@@ -43,8 +43,8 @@ func TestRestoredMembersStartAsPrinted(t *testing.T) {
 		}
 		host := filepath.Join(dir, name)
 		e2etest.MustRun(t, "mkdir", host)
-		out := runIn(t, host, e2etest.Tool("etcdha"), "restore", file, "--data-dir=etcd", "--name="+name, "--restore-id=tonight", "--kubernetes", "--apiserver-stopped",
-			"--initial-cluster="+strings.Join(initial, ","), "--initial-advertise-peer-urls="+peer)
+		out := runIn(t, host, e2etest.Tool("etcdha"), "restore", file, "--data-dir=etcd", "--name="+name, "--restore-id=tonight", "--kubernetes",
+			"--apiserver-stopped", "--initial-cluster="+strings.Join(initial, ","), "--initial-advertise-peer-urls="+peer)
 		client := "http://" + e2etest.FreeAddress(t)
 		endpoints = append(endpoints, client)
 		e2etest.StartEtcd(t, host, append(e2etest.PrintedFlags(t, out, name), "--listen-client-urls="+client, "--advertise-client-urls="+client))
@@ -76,7 +76,8 @@ func TestRestoredMembersStartAsPrinted(t *testing.T) {
 	}
 
 	url := "http://" + e2etest.FreeAddress(t)
-	e2etest.StartEtcd(t, dir, append(forgotten, "--data-dir="+filepath.Join(dir, "forgotten"), "--listen-client-urls="+url, "--advertise-client-urls="+url))
+	e2etest.StartEtcd(t, dir,
+		append(forgotten, "--data-dir="+filepath.Join(dir, "forgotten"), "--listen-client-urls="+url, "--advertise-client-urls="+url))
 	client = e2etest.Connect(t, url)
 	wait.Until(t, "the forgotten member has the data", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)

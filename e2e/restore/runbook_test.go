@@ -39,7 +39,8 @@ func TestRunbook_long(t *testing.T) {
 		name, value, _ := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
 		variables = append(variables, "ETCDHA_"+strings.ToUpper(name)+"="+value)
 	}
-	out := e2etest.MustRun(t, "env", e2etest.With(variables, e2etest.Tool("etcdha"), "restore", "runbook", "--check", "--store", store, "--spool-dir", spool)...)
+	out := e2etest.MustRun(t, "env",
+		e2etest.With(variables, e2etest.Tool("etcdha"), "restore", "runbook", "--check", "--store", store, "--spool-dir", spool)...)
 	for _, want := range []string{"member lost", "quorum lost", "data lost"} {
 		if !regexp.MustCompile(`(?m)^  ok    ` + want + ` +\d+ commands; all members were serving again after \d+\.\d s`).MatchString(out) {
 			t.Errorf("no %q in the check:\n%s", want, out)

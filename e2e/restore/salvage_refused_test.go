@@ -41,7 +41,8 @@ func salvageRefused(t *testing.T, version string, denied, full error) {
 	data := filepath.Join(dir, "data")
 	// Without commits, everything after the start of authentication is only in the log.
 	etcd := e2etest.StartEtcdOf(t, version, dir, []string{
-		"--data-dir=" + data, "--listen-client-urls=" + url, "--advertise-client-urls=" + url, "--listen-peer-urls=http://" + e2etest.FreeAddress(t),
+		"--data-dir=" + data, "--listen-client-urls=" + url, "--advertise-client-urls=" + url,
+		"--listen-peer-urls=http://" + e2etest.FreeAddress(t),
 		"--backend-batch-interval=1h", "--backend-batch-limit=1000000", "--quota-backend-bytes=1000000",
 	})
 	root := e2etest.Connect(t, url)
@@ -50,7 +51,8 @@ func salvageRefused(t *testing.T, version string, denied, full error) {
 		func() error { _, err := root.RoleAdd(ctx, "root"); return err },
 		func() error { _, err := root.RoleAdd(ctx, "app"); return err },
 		func() error {
-			_, err := root.RoleGrantPermission(ctx, "app", "/app/", clientv3.GetPrefixRangeEnd("/app/"), clientv3.PermissionType(clientv3.PermReadWrite))
+			_, err := root.RoleGrantPermission(ctx, "app", "/app/", clientv3.GetPrefixRangeEnd("/app/"),
+				clientv3.PermissionType(clientv3.PermReadWrite))
 			return err
 		},
 		func() error { _, err := root.UserAdd(ctx, "root", "pw"); return err },
@@ -128,7 +130,8 @@ func TestSalvageOfATornCopy_long(t *testing.T) {
 	db := filepath.Join(data, "member", "snap", "db")
 
 	writeAndRead := func(first int) []byte {
-		etcd := e2etest.StartEtcd(t, dir, []string{"--data-dir=" + data, "--listen-client-urls=" + url, "--advertise-client-urls=" + url, "--listen-peer-urls=http://" + e2etest.FreeAddress(t)})
+		etcd := e2etest.StartEtcd(t, dir, []string{"--data-dir=" + data, "--listen-client-urls=" + url,
+			"--advertise-client-urls=" + url, "--listen-peer-urls=http://" + e2etest.FreeAddress(t)})
 		e2etest.UntilHealthy(t, url)
 		client := e2etest.Connect(t, url)
 		defer client.Close() // with its member

@@ -118,7 +118,8 @@ func salvageDamaged(t *testing.T, c *e2etest.Cluster, acknowledged map[string]in
 
 	salvageFrom(t, c, acknowledged, true, copies)
 	store := filepath.Join(t.TempDir(), "backups")
-	if out := e2etest.MustEtcdha(t, append([]string{"restore", "salvage", "--store", store}, copies...)...); !strings.Contains(out, "Backup ") {
+	out := e2etest.MustEtcdha(t, append([]string{"restore", "salvage", "--store", store}, copies...)...)
+	if !strings.Contains(out, "Backup ") {
 		t.Errorf("no backup is named:\n%s", out)
 	}
 	e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store", store)
@@ -148,7 +149,8 @@ func salvageFrom(t *testing.T, c *e2etest.Cluster, acknowledged map[string]int64
 		Complete bool
 		Snapshot struct{ Revision, CertainRevision int64 }
 	}
-	if err := json.Unmarshal([]byte(e2etest.MustEtcdha(t, append([]string{"restore", "salvage", "--out", file, "-w", "json"}, dirs...)...)), &out); err != nil {
+	err := json.Unmarshal([]byte(e2etest.MustEtcdha(t, append([]string{"restore", "salvage", "--out", file, "-w", "json"}, dirs...)...)), &out)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if out.Complete != complete {

@@ -40,7 +40,8 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	if err := os.WriteFile(file, []byte(target), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out := runIn(t, filepath.Join(dir, "b"), e2etest.Tool("etcdha"), "restore", "latest", "--store", store, "--target", file, "--name=b", "--data-dir=etcd", "--kubernetes", "--apiserver-stopped")
+	out := runIn(t, filepath.Join(dir, "b"), e2etest.Tool("etcdha"), "restore", "latest", "--store", store,
+		"--target", file, "--name=b", "--data-dir=etcd", "--kubernetes", "--apiserver-stopped")
 	printed := regexp.MustCompile(`(?m)^  (etcdha restore .* --name (\w) .*)$`).FindAllStringSubmatch(out, -1)
 	if len(printed) != 2 {
 		t.Fatalf("%d lines for other hosts:\n%s", len(printed), out)
@@ -51,7 +52,8 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	}
 	var endpoints []string
 	for name, url := range clients {
-		e2etest.StartEtcd(t, filepath.Join(dir, name), append(e2etest.PrintedFlags(t, outputs[name], name), "--listen-client-urls="+url, "--advertise-client-urls="+url))
+		e2etest.StartEtcd(t, filepath.Join(dir, name),
+			append(e2etest.PrintedFlags(t, outputs[name], name), "--listen-client-urls="+url, "--advertise-client-urls="+url))
 		endpoints = append(endpoints, url)
 	}
 	check := []string{"restore", "check", "latest", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ",")}
@@ -79,7 +81,8 @@ func TestRestoreToOtherHosts(t *testing.T) {
 
 	// Both clusters go on. Then "latest" is not decided, and the lines to run are printed.
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store", store)...)
-	_, stderr, code = e2etest.Etcdha(t, "restore", "latest", "--store", store, "--data-dir", filepath.Join(dir, "again"), "--kubernetes", "--apiserver-stopped", "--endpoints=http://127.0.0.1:1")
+	_, stderr, code = e2etest.Etcdha(t, "restore", "latest", "--store", store, "--data-dir", filepath.Join(dir, "again"),
+		"--kubernetes", "--apiserver-stopped", "--endpoints=http://127.0.0.1:1")
 	lines := regexp.MustCompile(`(?m)^  (etcdha restore \S+-r(\d+)-.* --data-dir .* --kubernetes .*)$`).FindAllStringSubmatch(stderr, -1)
 	switch {
 	case code != 2:
@@ -125,7 +128,8 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 	}
 
 	wal := filepath.Join(dir, "wal")
-	rendered, others, _ := e2etest.Etcdha(t, "restore", filepath.Join(dir, "s.db"), "--name=old", "--initial-cluster=old="+peer+",new=http://192.0.2.2:2380",
+	rendered, others, _ := e2etest.Etcdha(t, "restore", filepath.Join(dir, "s.db"),
+		"--name=old", "--initial-cluster=old="+peer+",new=http://192.0.2.2:2380",
 		"--initial-advertise-peer-urls="+peer, "--data-dir="+filepath.Join(dir, "two"), "--wal-dir="+wal, "--render=flags")
 	if !strings.Contains(rendered, "--wal-dir="+wal) || !strings.Contains(others, " --name new ") {
 		t.Errorf("one of two members is rendered as:\n%s\n%s", rendered, others)

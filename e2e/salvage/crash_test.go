@@ -101,7 +101,8 @@ func (c *crash) configure(t *testing.T, members int) {
 		c.dirs, c.endpoints, initial = append(c.dirs, dir), append(c.endpoints, client), append(initial, name+"="+peer)
 		c.flags = append(c.flags, []string{
 			"--name=" + name, "--data-dir=" + dir, "--snapshot-count=100", "--max-wals=1",
-			"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer, "--listen-client-urls=" + client, "--advertise-client-urls=" + client,
+			"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer,
+			"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
 		})
 	}
 	for i := range c.flags {

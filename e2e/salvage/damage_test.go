@@ -69,7 +69,8 @@ func (d damage) apply(random *rand.Rand, now, earlier disk) disk {
 	return damaged
 }
 
-// isRolledBack reports whether a WAL has lost its end, and has only zeros after the end of a record. It equals the WAL of an earlier power cut.
+// isRolledBack reports whether a WAL has lost its end, and has only zeros after the end of a record.
+// It equals the WAL of an earlier power cut.
 func isRolledBack(whole, damaged disk) bool {
 	name := whole.newest("wal")
 	used, end := len(bytes.TrimRight(damaged[name], "\x00")), 0

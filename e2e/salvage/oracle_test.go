@@ -180,7 +180,8 @@ func (c *trial) judge(plan *salvage.Plan, result *salvage.Result, db *dbfile.Fil
 		return "", fmt.Errorf("at revision %d, these keys are wrong: %q", revision, wrong)
 	case !plan.Complete:
 		return "", nil
-	case result.Report.CompactRevision > max(c.hash.CompactRevision, 0) && slices.Contains(c.damages, damage{"db", "flipped"}): // it has less history
+	// it has less history
+	case result.Report.CompactRevision > max(c.hash.CompactRevision, 0) && slices.Contains(c.damages, damage{"db", "flipped"}):
 		return changedBytes, nil
 	case revision < c.revision():
 		return lostEnd, wait.That(c.rolledBack, "it ends at revision %d, and %d was acknowledged", revision, c.revision())
@@ -196,7 +197,14 @@ func (c *trial) differences(db *dbfile.File, revision int64, isExact bool) (wron
 	err = db.ForEachRecord(c.t.Context(), 0, func(r dbfile.Record) error {
 		got[string(r.Key)] = string(r.Value)
 		i := sort.Search(len(c.changes), func(i int) bool { return c.changes[i].ModRevision >= r.Main }) + int(min(r.Sub, 1000))
-		kv := &mvccpb.KeyValue{Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.Main, Version: r.Version, Lease: r.Lease}
+		kv := &mvccpb.KeyValue{
+			Key:            r.Key,
+			Value:          r.Value,
+			CreateRevision: r.CreateRevision,
+			ModRevision:    r.Main,
+			Version:        r.Version,
+			Lease:          r.Lease,
+		}
 		isFromLog := !isExact && r.Version == 1 && c.isLogged(r) // with a new revision
 		if (i >= len(c.changes) || !proto.Equal(kv, c.changes[i])) && !isFromLog {
 			changed = append(changed, r.Main)
@@ -229,8 +237,8 @@ func (c *trial) isAnnounced(plan *salvage.Plan) func(string) bool {
 	}
 }
 
-// checkUnnoticeable accepts changed records only if the plan admits that it could not compare all, and the backup does not have the first of them.
-// A flipped bit can also change a number that no other file confirms.
+// checkUnnoticeable accepts changed records only if the plan admits that it could not compare all, and the backup does not have the first
+// of them. A flipped bit can also change a number that no other file confirms.
 func (c *trial) checkUnnoticeable(plan *salvage.Plan, changed []int64) error {
 	if slices.Contains(c.damages, damage{"db", "flipped"}) {
 		return nil

@@ -37,7 +37,8 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 
 	endpoint := c.endpoints[0]
 	etcd := exec.CommandContext(ctx, e2etest.Tool("etcd"+c.version+"/etcd"), "--name=m", "--data-dir="+dir, "--listen-peer-urls="+peer,
-		"--listen-client-urls="+endpoint, "--advertise-client-urls="+endpoint, "--heartbeat-interval=5", "--election-timeout=25", "--log-level=error", "--unsafe-no-fsync")
+		"--listen-client-urls="+endpoint, "--advertise-client-urls="+endpoint, "--heartbeat-interval=5",
+		"--election-timeout=25", "--log-level=error", "--unsafe-no-fsync")
 	logged := make(chan []byte)
 	go func() {
 		out, _ := etcd.CombinedOutput()
@@ -53,7 +54,10 @@ func (c *trial) serve(file string, report *dbfile.Report) error {
 
 func countKeys(ctx context.Context, endpoint string) (int64, error) {
 	const pause = 20 * time.Millisecond
-	often := grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: pause, MaxDelay: pause, Multiplier: 1}, MinConnectTimeout: wait.Patience})
+	often := grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff:           backoff.Config{BaseDelay: pause, MaxDelay: pause, Multiplier: 1},
+		MinConnectTimeout: wait.Patience,
+	})
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{often}})
 	if err != nil {
 		return 0, err

@@ -97,7 +97,11 @@ func (c *crash) usesEachSource(t *testing.T) {
 		want   []string
 	}{
 		{nil, "", []string{"^MEMBER", "snap/db: up to revision", everyWrite, "could not be compared"}},
-		{disk{dbFile: c.withoutOldest()}, "--store=" + c.store, []string{"^Damaged:", "failed to get all reachable pages", "Used:\n  backup ", everyWrite}},
+		{
+			disk{dbFile: c.withoutOldest()},
+			"--store=" + c.store,
+			[]string{"^Damaged:", "failed to get all reachable pages", "Used:\n  backup ", everyWrite},
+		},
 		{disk{dbFile: {}}, snapshot, []string{"failed to find database snapshot file", "Used:\n  " + snapshot, everyWrite}},
 		{disk{dbFile: nil, "snap/0000000000000001.snap.db": c.earlier[0][0][dbFile]}, "", []string{"Used:", `1\.snap\.db`, everyWrite}},
 		{disk{dbFile: slices.Concat(make([]byte, 2*blockSize), d[dbFile][2*blockSize:])}, "", []string{"invalid database", everyWrite}},
@@ -196,8 +200,8 @@ func (c *crash) keepsAStoreEncrypted(t *testing.T) {
 	prints(t, 2, line, "beside the encrypted backup", "--encrypt-to")
 }
 
-// A restore has raised the revision, and the db is lost afterwards. The indexes of the restored snapshot also occur in the new WAL, but it is
-// not a state of the new cluster.
+// A restore has raised the revision, and the db is lost afterwards. The indexes of the restored snapshot also occur in the new WAL, but it
+// is not a state of the new cluster.
 func TestSnapshotFromBeforeARestore(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
@@ -252,7 +256,8 @@ func TestRequestsOfOtherClients(t *testing.T) {
 	earlier := c.readDisks()[0][dbFile]
 
 	isThere := []clientv3.Cmp{clientv3.Compare(clientv3.Value("/compared"), "=", "yes")}
-	c.write("/absent", 0, clientv3.OpTxn(isThere, []clientv3.Op{clientv3.OpDelete("/registry/configmaps/shop/c1", clientv3.WithPrefix())}, nil))
+	c.write("/absent", 0,
+		clientv3.OpTxn(isThere, []clientv3.Op{clientv3.OpDelete("/registry/configmaps/shop/c1", clientv3.WithPrefix())}, nil))
 	_, err := c.client.Revoke(t.Context(), c.lease)
 	expect.NoError(t, err)
 	_, err = c.client.RoleAdd(t.Context(), "reader")
