@@ -41,7 +41,8 @@ func run() error {
 	flag.StringVar(&config.KeyFile, "key", "", "`FILE` with its private key")
 	flag.StringVar(&config.IAMDir, "iam-dir", "", "`DIR` with the accounts besides the root user")
 	flag.StringVar(&config.AccessLog, "access-log", "", "`FILE` for a line about each request")
-	flag.StringVar(&options.VersioningDir, "versioning-dir", "", "`DIR` for older versions of objects; without it there are none, and no Object Lock")
+	flag.StringVar(&options.VersioningDir, "versioning-dir", "",
+		"`DIR` for older versions of objects; without it there are none, and no Object Lock")
 	flag.Parse()
 	if *port == "" || flag.NArg() != 1 {
 		return errors.New("usage: versitygw -port HOST:PORT [FLAGS] DIR")
