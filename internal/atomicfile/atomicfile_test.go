@@ -276,7 +276,9 @@ func names(t *testing.T, dir string) (names []string) {
 // Sweep removes the temporary file of a process that was killed before the rename, and nothing else.
 func TestSweep(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{"." + rand.Text() + ".tmp", "." + rand.Text() + ".old", ".mine.tmp", rand.Text() + ".tmp", "kube-apiserver.yaml"} {
+	for _, name := range []string{
+		"." + rand.Text() + ".tmp", "." + rand.Text() + ".old", ".mine.tmp", rand.Text() + ".tmp", "kube-apiserver.yaml",
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

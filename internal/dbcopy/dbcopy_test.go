@@ -69,7 +69,8 @@ func TestWrittenAndCopied(t *testing.T) {
 			if _, err := file.Write(data[:head]); err != nil {
 				t.Fatal(err)
 			}
-			if err := dbcopy.Copy(t.Context(), file, src, head, int64(len(data)), func(done, _ int64) { reports = append(reports, done) }); err != nil {
+			err := dbcopy.Copy(t.Context(), file, src, head, int64(len(data)), func(done, _ int64) { reports = append(reports, done) })
+			if err != nil {
 				t.Fatal(err)
 			}
 			if digest, err := file.CheckedDigest(); err != nil || !bytes.HasSuffix(data, digest[:]) {

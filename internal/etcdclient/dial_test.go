@@ -31,8 +31,16 @@ func TestDialRefusesInvalidOptions(t *testing.T) {
 		want   string
 	}{
 		{"no CA file", etcdclient.Config{CACert: missing}, "read CA: stat " + missing + ": no such file or directory"},
-		{"no certificate file", etcdclient.Config{Cert: missing, Key: key}, "read client certificate: stat " + missing + ": no such file or directory"},
-		{"no key file", etcdclient.Config{Cert: cert, Key: missing}, "read key of the client certificate: stat " + missing + ": no such file or directory"},
+		{
+			"no certificate file",
+			etcdclient.Config{Cert: missing, Key: key},
+			"read client certificate: stat " + missing + ": no such file or directory",
+		},
+		{
+			"no key file",
+			etcdclient.Config{Cert: cert, Key: missing},
+			"read key of the client certificate: stat " + missing + ": no such file or directory",
+		},
 		{"none of its files", etcdclient.Config{CACert: missing + "-1", Cert: missing + "-2", Key: missing + "-3"},
 			"read CA: stat " + missing + "-1: no such file or directory; read client certificate: stat " + missing +
 				"-2: no such file or directory; read key of the client certificate: stat " + missing + "-3: no such file or directory"},
@@ -69,7 +77,11 @@ func TestKubeadm(t *testing.T) {
 		files []string
 		want  string // name of the certificate; "" if this is not such a node
 	}{
-		{"a stacked member", []string{"ca.crt", "ca.key", "server.crt", "server.key", "peer.crt", "peer.key", "healthcheck-client.crt", "healthcheck-client.key"}, "healthcheck-client"},
+		{
+			"a stacked member",
+			[]string{"ca.crt", "ca.key", "server.crt", "server.key", "peer.crt", "peer.key", "healthcheck-client.crt", "healthcheck-client.key"},
+			"healthcheck-client",
+		},
 		{"no healthcheck client", []string{"ca.crt", "server.crt", "server.key", "peer.crt", "peer.key"}, "server"},
 		{"half a healthcheck client", []string{"ca.crt", "server.crt", "server.key", "healthcheck-client.crt"}, "server"},
 		{"an external etcd", []string{"ca.crt", "../apiserver-etcd-client.crt", "../apiserver-etcd-client.key"}, "../apiserver-etcd-client"},

@@ -48,9 +48,21 @@ func TestEndpointsAreTriedUntilOneAnswers(t *testing.T) {
 
 func TestLearn(t *testing.T) {
 	for _, c := range []struct{ known, advertised, want []string }{
-		{[]string{"https://10.0.0.1:2379"}, []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"}, []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"}},
-		{[]string{"https://10.0.0.1:2379"}, []string{"https://127.0.0.1:2379", "https://localhost:2379", "https://[::1]:2379"}, []string{"https://10.0.0.1:2379"}},
-		{[]string{"https://127.0.0.1:2379"}, []string{"https://127.0.0.1:22379", "https://etcd-2:2379"}, []string{"https://127.0.0.1:2379", "https://127.0.0.1:22379", "https://etcd-2:2379"}},
+		{
+			[]string{"https://10.0.0.1:2379"},
+			[]string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"},
+			[]string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"},
+		},
+		{
+			[]string{"https://10.0.0.1:2379"},
+			[]string{"https://127.0.0.1:2379", "https://localhost:2379", "https://[::1]:2379"},
+			[]string{"https://10.0.0.1:2379"},
+		},
+		{
+			[]string{"https://127.0.0.1:2379"},
+			[]string{"https://127.0.0.1:22379", "https://etcd-2:2379"},
+			[]string{"https://127.0.0.1:2379", "https://127.0.0.1:22379", "https://etcd-2:2379"},
+		},
 	} {
 		if got := etcdclient.Learn(c.known, c.advertised); !slices.Equal(got, c.want) {
 			t.Errorf("%q and %q give %q, want %q", c.known, c.advertised, got, c.want)

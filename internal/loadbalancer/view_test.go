@@ -98,7 +98,12 @@ func TestLookAsksReadyzOverTLSWithoutCredentials(t *testing.T) {
 		known  Anonymous
 	}{
 		{http.StatusOK, "ok", "<nil>", Allowed},
-		{http.StatusInternalServerError, "[+]ping ok\n[-]etcd failed: reason withheld\n[-]informer-sync failed: reason withheld\nreadyz check failed\n", "not ready: etcd, informer-sync failed", Allowed},
+		{
+			http.StatusInternalServerError,
+			"[+]ping ok\n[-]etcd failed: reason withheld\n[-]informer-sync failed: reason withheld\nreadyz check failed\n",
+			"not ready: etcd, informer-sync failed",
+			Allowed,
+		},
 		{http.StatusServiceUnavailable, "", "not ready: status 503", Unknown},
 		{http.StatusUnauthorized, "", anonymous.ErrSilent.Error(), Refused},
 	} {

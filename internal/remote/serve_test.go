@@ -56,7 +56,8 @@ func scripts(lines ...string) Request {
 func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "http://of.the.user:2379")
 	c := connect(t)[0]
-	r := scripts(`echo "$STORE$ETCDCTL_ENDPOINTS"; cat "$KEY"; ls -l "$KEY" | cut -c 1-10`, `echo '{"level":"ERROR","error":"no","hint":"'$KEY'"}' >&2; exit 11`, "echo never")
+	r := scripts(`echo "$STORE$ETCDCTL_ENDPOINTS"; cat "$KEY"; ls -l "$KEY" | cut -c 1-10`,
+		`echo '{"level":"ERROR","error":"no","hint":"'$KEY'"}' >&2; exit 11`, "echo never")
 	r.Variables, r.Files = map[string]string{"STORE": "a 'b' $c"}, map[string][]byte{"KEY": []byte("one\n")}
 	printed, err := c.Run(t.Context(), r, nil)
 	expect.Equal(t, "output", printed, "a 'b' $c\none\n-rw-------\n")

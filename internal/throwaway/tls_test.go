@@ -32,7 +32,8 @@ func servesOverTLSAlone(t *testing.T, c *throwaway.Cluster) {
 
 	for _, m := range c.Members {
 		for _, u := range []string{m.ClientURL, m.PeerURL} {
-			if status, body, err := get(t, u, &tls.Config{RootCAs: cas, Certificates: []tls.Certificate{client}}); status != http.StatusOK || !strings.Contains(body, "etcdserver") {
+			status, body, err := get(t, u, &tls.Config{RootCAs: cas, Certificates: []tls.Certificate{client}})
+			if status != http.StatusOK || !strings.Contains(body, "etcdserver") {
 				t.Errorf("%s with TLS and a certificate: %d %q, %v; want its version", u, status, body, err)
 			}
 			if status, body, err := get(t, u, &tls.Config{RootCAs: cas}); err == nil {

@@ -14,7 +14,8 @@ func TestWithin(t *testing.T) {
 	if got, err := Within(t.Context(), log, 0, func() (string, error) { return "read", nil }); got != "read" || err != nil {
 		t.Errorf("a call that returns: %q, %v", got, err)
 	}
-	if _, err := Within(t.Context(), log, 0, func() (string, error) { panic("bad file") }); err == nil || !strings.Contains(err.Error(), "bad file") {
+	_, err := Within(t.Context(), log, 0, func() (string, error) { panic("bad file") })
+	if err == nil || !strings.Contains(err.Error(), "bad file") {
 		t.Errorf("a panic: %v", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())

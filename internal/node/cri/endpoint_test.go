@@ -18,9 +18,14 @@ func TestSocket(t *testing.T) {
 			flags:  `KUBELET_KUBEADM_ARGS="--container-runtime-endpoint=unix:///var/run/crio/crio.sock --pod-infra-container-image=pause"`,
 			config: "containerRuntimeEndpoint: unix:///other.sock\n",
 		}, "/var/run/crio/crio.sock"},
-		{"the instance, with CRLF", map[string]string{flags: `KUBELET_KUBEADM_ARGS=""`, instance: "containerRuntimeEndpoint: \"unix:///run/own.sock\"\r\n"}, "/run/own.sock"},
+		{
+			"the instance, with CRLF",
+			map[string]string{flags: `KUBELET_KUBEADM_ARGS=""`, instance: "containerRuntimeEndpoint: \"unix:///run/own.sock\"\r\n"},
+			"/run/own.sock",
+		},
 		{"an empty key and a comment", map[string]string{
-			config:            "containerRuntimeEndpoint: \"\"\n# containerRuntimeEndpoint: unix:///old.sock\nstaticPodPath: /etc/kubernetes/manifests\n",
+			config: "containerRuntimeEndpoint: \"\"\n# containerRuntimeEndpoint: unix:///old.sock\n" +
+				"staticPodPath: /etc/kubernetes/manifests\n",
 			"etc/crictl.yaml": "image-endpoint: unix:///images.sock\nruntime-endpoint: /run/k3s/containerd.sock\n",
 		}, "/run/k3s/containerd.sock"},
 		{"only the socket", map[string]string{"run/crio/crio.sock": ""}, "/run/crio/crio.sock"},

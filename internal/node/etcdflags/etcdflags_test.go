@@ -54,14 +54,16 @@ func TestSettingOfACommandLine(t *testing.T) {
 // A process shows the settings that its command line lacks.
 func TestSettingsOfAProcess(t *testing.T) {
 	need.Linux(t) // /proc
-	file := write(t, filepath.Join(t.TempDir(), "etcd.yaml"), "name: m1\nquota-backend-bytes: 8589934592\nlisten-metrics-urls: http://[::1]:2381\nclient-transport-security: {cert-file: /c.crt}\npeer-transport-security: {cert-file: /p.crt}\n")
+	file := write(t, filepath.Join(t.TempDir(), "etcd.yaml"), "name: m1\nquota-backend-bytes: 8589934592\n"+
+		"listen-metrics-urls: http://[::1]:2381\nclient-transport-security: {cert-file: /c.crt}\npeer-transport-security: {cert-file: /p.crt}\n")
 	for _, c := range []struct {
 		environment, args, want []string
 	}{
 		{[]string{"ETCD_NAME=m1", "ETCD_QUOTA_BACKEND_BYTES=8589934592", "ETCD_VERSION=3", "SECRET=x"}, []string{"--heartbeat-interval=200"},
 			[]string{"--name=default", "--name=m1", "--quota-backend-bytes=8589934592", "--heartbeat-interval=200"}},
 		{nil, []string{"--config-file=" + file, "--heartbeat-interval=200"},
-			[]string{"--name=default", "--cert-file=/c.crt", "--listen-metrics-urls=http://[::1]:2381", "--name=m1", "--peer-cert-file=/p.crt", "--quota-backend-bytes=8589934592"}},
+			[]string{"--name=default", "--cert-file=/c.crt", "--listen-metrics-urls=http://[::1]:2381",
+				"--name=m1", "--peer-cert-file=/p.crt", "--quota-backend-bytes=8589934592"}},
 	} {
 		cmd := exec.Command("sh", append([]string{"-c", "read line"}, c.args...)...)
 		cmd.Env = append([]string{"PATH=/bin"}, c.environment...)
@@ -93,12 +95,24 @@ func TestSettingsOfAHost(t *testing.T) {
 	for name, files := range map[string]map[string]string{
 		"a manifest":              {"etc/kubernetes/manifests/etcd.yaml": pod},
 		"one that is moved aside": {"etc/kubernetes/manifests/etcd.yaml": "", "etc/kubernetes/etcd.yaml": pod},
-		"a unit":                  {"etc/systemd/system/etcd.service": "[Service]\nExecStart=/usr/bin/etcd \\\n  --name=m1 \"--quota-backend-bytes=8589934592\"\n"},
-		"an environment file":     {"lib/systemd/system/etcd.service": "EnvironmentFile=-/etc/default/%p\nExecStart=/usr/bin/etcd $DAEMON_ARGS\n", "etc/default/etcd": "# ETCD_NAME=x\nETCD_QUOTA_BACKEND_BYTES=\"8589934592\"\n"},
-		"a configuration file":    {"etc/systemd/system/etcd.service": "ExecStart=/usr/bin/etcd --config-file /etc/etcd.yml\n", "etc/etcd.yml": "quota-backend-bytes: 8589934592\n"},
-		"a variable":              {"etc/systemd/system/etcd.service": "Environment=\"ARGS=--name=%H --quota-backend-bytes=${SIZE}\" SIZE=1\nEnvironmentFile=/etc/%N\nExecStart=/usr/bin/etcd $ARGS --quota-backend-bytes=${SIZE}\n", "etc/etcd": "SIZE='8589934592'\n"},
-		"a unit beside an old manifest": {"etc/kubernetes/etcd.yaml": strings.Replace(pod, "858", "1", 1), "etc/systemd/system/multi-user.target.wants/etcd.service": "",
-			"lib/systemd/system/etcd.service": "ExecStart=/usr/bin/etcd --quota-backend-bytes=8589934592\n"},
+		"a unit": {
+			"etc/systemd/system/etcd.service": "[Service]\nExecStart=/usr/bin/etcd \\\n  --name=m1 \"--quota-backend-bytes=8589934592\"\n",
+		},
+		"an environment file": {
+			"lib/systemd/system/etcd.service": "EnvironmentFile=-/etc/default/%p\nExecStart=/usr/bin/etcd $DAEMON_ARGS\n",
+			"etc/default/etcd":                "# ETCD_NAME=x\nETCD_QUOTA_BACKEND_BYTES=\"8589934592\"\n",
+		},
+		"a configuration file": {
+			"etc/systemd/system/etcd.service": "ExecStart=/usr/bin/etcd --config-file /etc/etcd.yml\n",
+			"etc/etcd.yml":                    "quota-backend-bytes: 8589934592\n",
+		},
+		"a variable": {"etc/systemd/system/etcd.service": "Environment=\"ARGS=--name=%H --quota-backend-bytes=${SIZE}\" SIZE=1\n" +
+			"EnvironmentFile=/etc/%N\nExecStart=/usr/bin/etcd $ARGS --quota-backend-bytes=${SIZE}\n", "etc/etcd": "SIZE='8589934592'\n"},
+		"a unit beside an old manifest": {
+			"etc/kubernetes/etcd.yaml":                                strings.Replace(pod, "858", "1", 1),
+			"etc/systemd/system/multi-user.target.wants/etcd.service": "",
+			"lib/systemd/system/etcd.service":                         "ExecStart=/usr/bin/etcd --quota-backend-bytes=8589934592\n",
+		},
 		"a unit that is not enabled": {"etc/kubernetes/etcd.yaml": pod, "lib/systemd/system/etcd.service": "ExecStart=/usr/bin/etcd\n"},
 		"nothing":                    {"etc/kubernetes/manifests/etcd.yaml": ""},
 	} {
@@ -110,7 +124,8 @@ func TestSettingsOfAHost(t *testing.T) {
 		if got := etcdflags.SharedIn(setup.Flags); !slices.Equal(got, want) != (name == "nothing") {
 			t.Errorf("%s: %q", name, got)
 		}
-		if isPod := setup.Image == "example.org/etcd:3.5.21-0"; isPod != slices.Contains([]string{"a manifest", "one that is moved aside", "a unit that is not enabled"}, name) {
+		isPod := setup.Image == "example.org/etcd:3.5.21-0"
+		if isPod != slices.Contains([]string{"a manifest", "one that is moved aside", "a unit that is not enabled"}, name) {
 			t.Errorf("%s: image %q", name, setup.Image)
 		}
 	}

@@ -28,7 +28,8 @@ func unit(name, lines string) string {
 }
 
 func TestDataDirectoryOnTheHostIsFoundOrUnknown(t *testing.T) {
-	const pod = "-- etc/kubernetes/manifests/etcd.yaml --\nspec:\n  containers: [{image: etcd, command: [etcd, --data-dir=/d/etcd], volumeMounts: [{name: a, mountPath: /d}, {name: b, mountPath: /d/etcd}]}]\n" +
+	const pod = "-- etc/kubernetes/manifests/etcd.yaml --\nspec:\n  containers: [{image: etcd, command: [etcd, " +
+		"--data-dir=/d/etcd], volumeMounts: [{name: a, mountPath: /d}, {name: b, mountPath: /d/etcd}]}]\n" +
 		"  volumes: [{name: a, hostPath: {path: /a}}, {name: b, "
 	for _, c := range []struct {
 		files, data, installer string
@@ -54,21 +55,34 @@ func TestDataDirectoryOnTheHostIsFoundOrUnknown(t *testing.T) {
 		{files: unit("etcd", "ExecStart=/bin/docker run -v /srv:/d example.com/etcd:v3 --data-dir d")},
 		{files: unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\ndata-dir: /d\nwal-dir:", data: "/d"},
 		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --config-file=/missing")},
-		{files: unit("etcd", "ExecStart=/bin/docker run --rm --name etcd -v /srv/e:/d:Z example.com/etcd:v3 etcd --data-dir /d/m"), data: "/srv/e/m"},
+		{
+			files: unit("etcd", "ExecStart=/bin/docker run --rm --name etcd -v /srv/e:/d:Z example.com/etcd:v3 etcd --data-dir /d/m"),
+			data:  "/srv/e/m",
+		},
 		{files: unit("db", "ExecStart=/bin/podman run -e ETCD_DATA_DIR=/d --mount type=bind,src=/srv,dst=/d example.com/etcd"), data: "/srv"},
 		{files: unit("etcd", "ExecStart=/bin/docker run -v data:/var/lib/etcd example.com/etcd:v3 --data-dir /var/lib/etcd")},
 		{files: unit("etcd", "ExecStart=/bin/docker run example.com/etcd:v3 --data-dir /var/lib/etcd")},
-		{files: unit("store", "ExecStart=/bin/etcd --data-dir=/d") + unit("etcd-backup", "ExecStart=/bin/etcdctl snapshot save /b/etcd"), data: "/d"},
+		{
+			files: unit("store", "ExecStart=/bin/etcd --data-dir=/d") + unit("etcd-backup", "ExecStart=/bin/etcdctl snapshot save /b/etcd"),
+			data:  "/d",
+		},
 		{files: unit("a", "ExecStart=/bin/etcd --data-dir=/a") + unit("b", "ExecStart=/bin/etcd --data-dir=/b"), refused: true},
 
 		{unit("k3s-edge", "ExecStart=/bin/k3s \\\n server \\\n\t'-d' \\\n\t'/x' \\\n"), "/x/server/db/etcd", "k3s", true},
 		{unit("k3s-agent", "ExecStart=/bin/k3s agent"), "", "", false},
 		{unit("k3s", "ExecStart=/bin/k3s server") + unit("etcd", "ExecStart=/bin/etcd --data-dir=/external"), "/external", "", false},
-		{"-- etc/rancher/rke2/config.yaml --\ndata-dir: /old\n-- etc/rancher/rke2/config.yaml.d/a.yml --\ndata-dir: /new\n-- new/server/token --", "/new/server/db/etcd", "RKE2", true},
+		{
+			"-- etc/rancher/rke2/config.yaml --\ndata-dir: /old\n-- etc/rancher/rke2/config.yaml.d/a.yml --\ndata-dir: /new\n-- new/server/token --",
+			"/new/server/db/etcd",
+			"RKE2",
+			true,
+		},
 		{unit("k0scontroller", "ExecStart=/bin/k0s controller --data-dir=/k"), "/k/etcd", "k0s", true},
-		{unit("k0scontroller", "ExecStart=/bin/k0s controller") + "-- var/lib/k0s/etcd/member/a --\n-- var/lib/rancher/k3s/server/db/etcd/member/a --", "/var/lib/k0s/etcd", "k0s", true},
+		{unit("k0scontroller", "ExecStart=/bin/k0s controller") + "-- var/lib/k0s/etcd/member/a --\n" +
+			"-- var/lib/rancher/k3s/server/db/etcd/member/a --", "/var/lib/k0s/etcd", "k0s", true},
 		{unit("k3s", "ExecStart=/bin/start-k3s"), "/var/lib/rancher/k3s/server/db/etcd", "k3s", true},
-		{unit("etcd", "ExecStart=/bin/etcd --data-dir=/d") + "-- etc/ssl/etcd/ssl/ca.pem --\n-- var/lib/rancher/k3s/server/a --", "/d", "Kubespray", false},
+		{unit("etcd", "ExecStart=/bin/etcd --data-dir=/d") + "-- etc/ssl/etcd/ssl/ca.pem --\n" +
+			"-- var/lib/rancher/k3s/server/a --", "/d", "Kubespray", false},
 		{"-- system/secrets/etcd/ca.crt --", "/var/lib/etcd", "Talos", true},
 		{"-- etc/kubernetes/static-pod-resources/etcd-certs/a --", "/var/lib/etcd", "OpenShift", true},
 	} {
@@ -96,7 +110,12 @@ func TestJoiningKeepsPackagesAndLineEnds(t *testing.T) {
 				"--initial-cluster=m1=http://c:1"),
 			"\n", "/etc/systemd/system/etcd.service", "=m1=http://a:1 --initial-cluster-state=existing --initial-cluster=m1=http://a:1",
 		},
-		{unit("etcd", "Environment=ETCD_NAME=m1\nExecStart=/bin/etcd"), "\r\n", "/etc/systemd/system/etcd.service", "=m1\r\nEnvironment=ETCD_INITIAL_CLUSTER=m1=http://a:1\r\n"},
+		{
+			unit("etcd", "Environment=ETCD_NAME=m1\nExecStart=/bin/etcd"),
+			"\r\n",
+			"/etc/systemd/system/etcd.service",
+			"=m1\r\nEnvironment=ETCD_INITIAL_CLUSTER=m1=http://a:1\r\n",
+		},
 		{
 			unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\nname: m1\ninitial-cluster:\ninitial-cluster-state: 'new'",
 			"\n", "/c", "initial-cluster: \"m1=http://a:1\"\ninitial-cluster-state: 'existing'",

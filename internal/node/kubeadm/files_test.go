@@ -50,7 +50,12 @@ func writeHost(t *testing.T, files map[string]string) (root string) {
 // The CAs, and what the flags name, where the host has it. What kubeadm can make again is left out.
 func TestFilesOfAHost(t *testing.T) {
 	root := writeHost(t, map[string]string{
-		manifest: example, dir + "/pki/ca.crt": "", dir + "/pki/ca.key": "", dir + "/pki/sa.key": "", dir + "/pki/sa.pub": "", dir + "/pki/old-sa.pub": "",
+		manifest:                   example,
+		dir + "/pki/ca.crt":        "",
+		dir + "/pki/ca.key":        "",
+		dir + "/pki/sa.key":        "",
+		dir + "/pki/sa.pub":        "",
+		dir + "/pki/old-sa.pub":    "",
 		dir + "/pki/apiserver.crt": "", dir + "/pki/etcd/ca.key": "", "/srv/encryption/config.yaml": "",
 		dir + "/authentication.conf": "", dir + "/authorization.conf": "", dir + "/audit.conf": "", Patches + "/etcd+merge.yaml": "",
 	})
@@ -60,7 +65,8 @@ func TestFilesOfAHost(t *testing.T) {
 	}
 	want := []string{
 		dir + "/pki/ca.crt", dir + "/pki/ca.key", dir + "/pki/sa.pub", dir + "/pki/sa.key", dir + "/pki/etcd/ca.key",
-		dir + "/audit.conf", dir + "/authentication.conf", dir + "/authorization.conf", dir + "/pki/old-sa.pub", "/srv/encryption/config.yaml", Patches + "/etcd+merge.yaml",
+		dir + "/audit.conf", dir + "/authentication.conf", dir + "/authorization.conf",
+		dir + "/pki/old-sa.pub", "/srv/encryption/config.yaml", Patches + "/etcd+merge.yaml",
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
@@ -99,14 +105,18 @@ func TestMissingFile(t *testing.T) {
 	if err := os.MkdirAll(filepath.Dir(root+manifest), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --encryption-provider-config=/srv/enc.yaml]}]}"), 0o600); err != nil {
+	err := os.WriteFile(root+manifest,
+		[]byte("spec: {containers: [{command: [kube-apiserver, --encryption-provider-config=/srv/enc.yaml]}]}"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got, _, err := Files(root); err == nil || !strings.Contains(err.Error(),
 		"needs a file that is missing on this host: stat "+root+"/srv/enc.yaml") {
 		t.Errorf("%q, %v", got, err)
 	}
-	if err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --audit-webhook-config-file=/srv/hook.yaml]}]}"), 0o600); err != nil {
+	err = os.WriteFile(root+manifest,
+		[]byte("spec: {containers: [{command: [kube-apiserver, --audit-webhook-config-file=/srv/hook.yaml]}]}"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got, _, err := Files(root); err != nil {
@@ -122,7 +132,8 @@ func TestLinkToNowhere(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --audit-policy-file=]}]}"), 0o600); err != nil {
+	err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --audit-policy-file=]}]}"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 
