@@ -22,14 +22,23 @@ func TestCorruptMembers(t *testing.T) {
 		{"the alarm is right", "m1 leader\nm2 corrupt\nm3", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
 			"m2 differs from the majority: the cluster accepts no writes, but still serves reads, which may return wrong data",
 			"stop m2, then: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"},
-		{"the leader is wrong and blames a follower", "m1\nm2 leader differs\nm3 blamed", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
+		{
+			"the leader is wrong and blames a follower",
+			"m1\nm2 leader differs\nm3 blamed",
+			"3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
 			"m2 differs from the majority: the cluster accepts no writes, but still serves reads, which may return wrong data. " +
 				"The alarm names m3, but that member's data is correct",
-			"stop m2, then: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"},
+			"stop m2, then: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm",
+		},
 		{"the alarm names nobody", "m1 leader\nm2 differs\nm3\nx ghost id=0 blamed", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
 			"m2 differs from the majority: *", "stop m2, then: *"},
-		{"whom it named is gone, and was not the wrong one", "m1\nm2 leader differs\nm4\nx ghost id=beef blamed", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
-			"m2 differs from the majority: *", "stop m2, then: *"},
+		{
+			"whom it named is gone, and was not the wrong one",
+			"m1\nm2 leader differs\nm4\nx ghost id=beef blamed",
+			"3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
+			"m2 differs from the majority: *",
+			"stop m2, then: *",
+		},
 		{"the member with wrong data is gone", "m1 leader\nm2\nm3 blamed", "3 voters, 3 healthy, quorum 2: can lose 1",
 			"all voters have the same data, but the CORRUPT alarm still blocks writes", "etcdha alarm disarm"},
 		{"a learner is named", "m1 leader\nm2\nm3\nm4 learner blamed", "3 voters, 3 healthy, quorum 2: can lose 1",
@@ -39,13 +48,23 @@ func TestCorruptMembers(t *testing.T) {
 			"start m2, and check again. If you know that its data is corrupt: etcdha member replace m2 NEW --peer-urls=URL; " +
 				"then etcdha alarm disarm"},
 		{"two of five are wrong", "m1 leader differs\nm2\nm3 blamed\nm4 differs\nm5", "5 voters, 3 healthy, 2 corrupt, quorum 3: can lose none",
-			"m1 and m4 differ from the majority: *", "etcdha member remove m1; stop m4, then: etcdha member replace m4 NEW --peer-urls=URL; then etcdha alarm disarm"},
-		{"a learner stands in the way of a new member", "m1 leader\nm2 corrupt\nm3\nm4 learner", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
-			"m2 differs from *", "etcdha member remove m2; then etcdha alarm disarm"},
-		{"one is wrong and one is stopped", "m1 leader\nm2 corrupt\nm3\nm4\nm5 stopped", "5 voters, 3 healthy, 1 corrupt, quorum 3: can lose none",
+			"m1 and m4 differ from the majority: *",
+			"etcdha member remove m1; stop m4, then: etcdha member replace m4 NEW --peer-urls=URL; then etcdha alarm disarm"},
+		{
+			"a learner stands in the way of a new member",
+			"m1 leader\nm2 corrupt\nm3\nm4 learner",
+			"3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
+			"m2 differs from *",
+			"etcdha member remove m2; then etcdha alarm disarm",
+		},
+		{
+			"one is wrong and one is stopped",
+			"m1 leader\nm2 corrupt\nm3\nm4\nm5 stopped",
+			"5 voters, 3 healthy, 1 corrupt, quorum 3: can lose none",
 			"m2 differs from *",
 			"start m5, and check again. If you know that its data is corrupt: etcdha member remove m2; " +
-				"etcdha member replace m5 NEW --peer-urls=URL; then etcdha alarm disarm"},
+				"etcdha member replace m5 NEW --peer-urls=URL; then etcdha alarm disarm",
+		},
 		{"two that differ", "m1 leader\nm2 corrupt", "2 voters, 2 healthy, quorum 2: can lose none",
 			"members have different data, and etcdha found no majority that agrees: *",
 			"compare the members with an older backup: *"},
@@ -136,7 +155,8 @@ func follow(t *testing.T, c *membershiptest.Cluster, remedy string) {
 		}
 	}
 
-	for _, typed := range regexp.MustCompile(`stop (\S+), then|member (remove|replace) ([^\s;]+)|(alarm disarm)`).FindAllStringSubmatch(remedy, -1) {
+	for _, typed := range regexp.MustCompile(`stop (\S+), then|member (remove|replace) ([^\s;]+)|(alarm disarm)`).
+		FindAllStringSubmatch(remedy, -1) {
 		switch {
 		case typed[1] != "":
 			c.Stop(typed[1])

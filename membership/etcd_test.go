@@ -124,7 +124,8 @@ func TestRealMembersAreLost(t *testing.T) {
 	wait.Until(t, "two members go on", func(context.Context) error {
 		o = look(t, client, endpoints...)
 		down := o.Members[indexOf(o, "m3")]
-		return wait.That(o.State().Count() == quorum.Count{Voters: 3, Able: 2} && down.Status == nil && down.Err.Error() == refused, "%s", seen(o))
+		return wait.That(o.State().Count() == quorum.Count{Voters: 3, Able: 2} && down.Status == nil && down.Err.Error() == refused, "%s",
+			seen(o))
 	})
 
 	c.KillMember(c.Members[1])
@@ -190,8 +191,9 @@ func TestRealChanges(t *testing.T) {
 	}
 	ask := func(endpoint string, s membership.Step, want error) {
 		t.Helper()
-		lost := false                                                                                 // an answer was lost; the change may have taken effect
-		wait.Until(t, fmt.Sprintf("the answer %v to %s", want, s.Kind), func(context.Context) error { // the server first has to see that the members are healthy
+		lost := false // an answer was lost; the change may have taken effect
+		// the server first has to see that the members are healthy
+		wait.Until(t, fmt.Sprintf("the answer %v to %s", want, s.Kind), func(context.Context) error {
 			err := client.Change(t.Context(), endpoint, s)
 			done := lost && want == nil && (errors.Is(err, membership.ErrExists) || errors.Is(err, membership.ErrNotFound))
 			lost = err != nil && !errors.Is(err, membership.ErrUnhealthy)

@@ -193,7 +193,8 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	if errors.Is(err, fail.ErrUnsafe) {
 		t.Errorf("got the error %v, want one that is not ErrUnsafe", err)
 	}
-	if hint := fail.Hint(err); hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
+	hint := fail.Hint(err)
+	if hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
 		t.Errorf("hint %q", hint)
 	}
 

@@ -168,7 +168,8 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{ // a voter without a name could not be replaced by one with the same name
 			"m1 leader\nm2\nm3\nm4 never-started id=deadbeef00000004", membership.Replace("m3", "m5", []string{url(5)}),
-			"add a learner: the voter deadbeef00000004 has never started", "first: start deadbeef00000004; if it is gone for good: etcdha member remove deadbeef00000004",
+			"add a learner: the voter deadbeef00000004 has never started",
+			"first: start deadbeef00000004; if it is gone for good: etcdha member remove deadbeef00000004",
 		},
 		{ // a member of the target is not suggested for removal
 			"m1 leader\nm2\nm3 stopped", reach(t, "m1 1, m2 2, m3 3, m4 4"),

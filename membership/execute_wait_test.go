@@ -121,7 +121,8 @@ func TestForceWaitsForTemporaryRefusals(t *testing.T) {
 	if _, err := op.Run(t.Context(), membership.Remove("m2")); err != nil {
 		t.Fatal(err)
 	}
-	if slices.Contains(op.story, "warning: UNSAFE, and forced (a test of what passes): remove m2: 2 voters would be left with 1 healthy, quorum is 2") {
+	if slices.Contains(op.story,
+		"warning: UNSAFE, and forced (a test of what passes): remove m2: 2 voters would be left with 1 healthy, quorum is 2") {
 		t.Errorf("the step was forced:\n%s", strings.Join(op.story, "\n"))
 	}
 }
@@ -212,7 +213,11 @@ func TestAlarmsAreReadFromTheLeader(t *testing.T) {
 		c := membershiptest.New(t, cluster)
 		const m3 = "https://192.0.2.3:2379"
 		client := &stale{c.NewOperator(), m3, membership.Alarm{MemberID: c.ID("m1"), Type: membership.NoSpace}}
-		o, err := membership.Observe(t.Context(), client, membership.ObserveOptions{Endpoints: append(c.Endpoints(), m3), Now: c.Now, Sleep: c.Sleep})
+		o, err := membership.Observe(t.Context(), client, membership.ObserveOptions{
+			Endpoints: append(c.Endpoints(), m3),
+			Now:       c.Now,
+			Sleep:     c.Sleep,
+		})
 		if err != nil || (len(o.Alarms) > 0) != counts {
 			t.Errorf("%s: error %v, alarms %v", cluster, err, o.Alarms)
 		}

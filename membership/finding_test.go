@@ -95,7 +95,8 @@ func TestFindings(t *testing.T) {
 				"etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
 				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
 				"docs/restore.md explains how to restore without ssh",
-			"warning member-down m2: m2 does not answer: https://192.0.2.2:2379: connection refused -> start its etcd", "warning member-down m4: *", "warning member-down m5: *",
+			"warning member-down m2: m2 does not answer: https://192.0.2.2:2379: connection refused -> start its etcd",
+			"warning member-down m4: *", "warning member-down m5: *",
 		}},
 		{"quorum is lost, and a db is full", "m1 nospace db=2GiB inuse=1.9GiB\nm2 stopped\nm3 stopped", []string{
 			"critical quorum-lost m1: *",
@@ -165,14 +166,19 @@ func TestFindings(t *testing.T) {
 		{"a learner that an update would make vote", "m1 leader version=3.6.11\nm2\nm3\nm4 learner", []string{
 			"warning bug-update: m1 (3.6.11): *", "notice learner-ready m4: *",
 		}},
-		{"client URLs of nobody else", "m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379", []string{
-			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which works only on the member's own host -> " +
-				"advertise an address that other hosts can reach: *",
-			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address that they can " +
-				"connect to -> *",
-			"warning client-url-loopback m3: *",
-		}},
-		{"all on one host", "m1 leader peer=http://127.0.0.1:1 client=http://127.0.0.1:2\nm2 peer=http://127.0.0.1:3 client=http://127.0.0.1:4\nm3 peer=http://127.0.0.1:5 client=http://localhost:6", nil},
+		{
+			"client URLs of nobody else",
+			"m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379",
+			[]string{
+				"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which works only on the member's own host -> " +
+					"advertise an address that other hosts can reach: *",
+				"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address that they can " +
+					"connect to -> *",
+				"warning client-url-loopback m3: *",
+			},
+		},
+		{"all on one host", "m1 leader peer=http://127.0.0.1:1 client=http://127.0.0.1:2\n" +
+			"m2 peer=http://127.0.0.1:3 client=http://127.0.0.1:4\nm3 peer=http://127.0.0.1:5 client=http://localhost:6", nil},
 		{"clocks", "m1 leader clock=-4s\nm2 clock=300ms\nm3 clock=-100ms", []string{
 			"warning clock-skew m2: the clock on m2 is ahead of the clock on m1 by about 4s -> " +
 				"check time synchronization (NTP) on both hosts: timedatectl status",
@@ -187,7 +193,8 @@ func TestFindings(t *testing.T) {
 				"--quota-backend-bytes=8589934592: all writes stop when the lowest quota is reached" +
 				" -> etcdha member restart m3 --ssh --set quota-backend-bytes=8589934592",
 		}},
-		{"a member without the settings of the others", "m1 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8\nm2 leader\nm3 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8h", []string{
+		{"a member without the settings of the others", "m1 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8\n" +
+			"m2 leader\nm3 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8h", []string{
 			"warning settings-differ m2: m2 is running with --heartbeat-interval=100 --auto-compaction-retention=0, but other members " +
 				"use --heartbeat-interval=200 --auto-compaction-retention=8" +
 				" -> etcdha member restart m2 --ssh --set heartbeat-interval=200 --set auto-compaction-retention=8",
@@ -282,8 +289,16 @@ func TestHashes(t *testing.T) {
 		want          []string
 	}{
 		{"agree", "m1 leader\nm2\nm3 stopped", nil},
-		{"differ", "m1 leader\nm2 corrupt id=beef\nm3\nm4 learner", []string{"critical hash-differs: members have different data at revision 90000: m2 *"}},
-		{"one is behind", "m1 leader\nm2 behind=50000\nm3", []string{"notice hash-missing m2: m2 was not compared: it has not caught up with the leader"}},
+		{
+			"differ",
+			"m1 leader\nm2 corrupt id=beef\nm3\nm4 learner",
+			[]string{"critical hash-differs: members have different data at revision 90000: m2 *"},
+		},
+		{
+			"one is behind",
+			"m1 leader\nm2 behind=50000\nm3",
+			[]string{"notice hash-missing m2: m2 was not compared: it has not caught up with the leader"},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)

@@ -93,8 +93,9 @@ func TestReach(t *testing.T) {
 		},
 		{name: "the only one moves", cluster: "m1 leader", goal: reach(t, "m1 9"), want: "update m1"},
 		{
-			name: "one that was restored alone is told its address before others come", cluster: "m1 leader peer=http://localhost:2380 client=http://localhost:2379",
-			goal: reach(t, "m1 1, m2 2, m3 3"), want: "update m1, add m2, heal m2, promote m2, add m3, heal m3, promote m3",
+			name:    "one that was restored alone is told its address before others come",
+			cluster: "m1 leader peer=http://localhost:2380 client=http://localhost:2379",
+			goal:    reach(t, "m1 1, m2 2, m3 3"), want: "update m1, add m2, heal m2, promote m2, add m3, heal m3, promote m3",
 		},
 		{
 			name: "a learner is to stay one", cluster: threeVoters, goal: reach(t, "m1 1, m2 2, m3 3, m4 4 learner"),
@@ -114,8 +115,9 @@ func TestReach(t *testing.T) {
 		},
 		{name: "a learner is to vote", cluster: "m1 leader\nm2 learner", goal: reach(t, "m1 1, m2 2"), want: "promote m2"},
 		{
-			name: "a learner that a bug would make a voter", cluster: "m1 leader version=3.5.26\nm2 version=3.5.26\nm3 version=3.5.26\nm4 learner version=3.5.26",
-			goal: reach(t, "m1 1, m2 2, m3 3, m4 9"), want: "remove m4, add m4, heal m4, promote m4",
+			name:    "a learner that a bug would make a voter",
+			cluster: "m1 leader version=3.5.26\nm2 version=3.5.26\nm3 version=3.5.26\nm4 learner version=3.5.26",
+			goal:    reach(t, "m1 1, m2 2, m3 3, m4 9"), want: "remove m4, add m4, heal m4, promote m4",
 		},
 		{name: "what is down stays what it is", cluster: "m1 leader\nm2\nm3 stopped", goal: reach(t, "m1 1, m2 2, m3 3")},
 		{

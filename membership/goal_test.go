@@ -17,7 +17,12 @@ import (
 // observe observes a cluster.
 func observe(t testing.TB, c *membershiptest.Cluster) *membership.Observation {
 	t.Helper()
-	o, err := membership.Observe(t.Context(), c, membership.ObserveOptions{Endpoints: c.Endpoints(), Zones: c.Zones(), Now: c.Now, Sleep: c.Sleep})
+	o, err := membership.Observe(t.Context(), c, membership.ObserveOptions{
+		Endpoints: c.Endpoints(),
+		Zones:     c.Zones(),
+		Now:       c.Now,
+		Sleep:     c.Sleep,
+	})
 	if err == nil && o.Alarmed(membership.Corrupt) {
 		_, err = membership.AgreeHash(t.Context(), c, o)
 	}
@@ -131,7 +136,8 @@ func TestOneMember(t *testing.T) {
 	all(t, []situation{
 		{name: "promote", cluster: learner, goal: membership.Promote("m4"), want: "promote m4"},
 		{name: "promote what votes", cluster: learner, goal: membership.Promote("m3")},
-		{name: "promote by id", cluster: "m1 leader\nm4 learner id=deadbeef00000004", goal: membership.Promote("deadbeef00000004"), want: "promote m4"},
+		{name: "promote by id", cluster: "m1 leader\nm4 learner id=deadbeef00000004",
+			goal: membership.Promote("deadbeef00000004"), want: "promote m4"},
 		{name: "promote nobody", cluster: learner, goal: membership.Promote("m5"), wantErr: `no member "m5" | the members are m1, m2, m3, m4`},
 
 		{name: "remove", cluster: threeVoters, goal: membership.Remove("m2"), want: "remove m2"},

@@ -16,7 +16,12 @@ func TestPeerURLsThatCannotWork(t *testing.T) {
 	clients := []string{"https://192.0.2.4:2379"}
 	clientPort := "https://192.0.2.4:2379 is not a peer URL: 2379 is the client port of m1 | use the peer port, such as 2380"
 	for _, s := range []situation{
-		{name: "add beside one that was restored alone", cluster: restored, goal: membership.Add("m2", []string{url(2)}, false), wantErr: unreachable},
+		{
+			name:    "add beside one that was restored alone",
+			cluster: restored,
+			goal:    membership.Add("m2", []string{url(2)}, false),
+			wantErr: unreachable,
+		},
 		{name: "replace it", cluster: restored, goal: membership.Replace("m1", "m2", []string{url(2)}), wantErr: unreachable},
 		{name: "add on the same host", cluster: restored, goal: membership.Add("m2", []string{"http://127.0.0.1:12380"}, false), want: "add m2"},
 		{name: "tell its address first", cluster: restored, goal: membership.Update("m1", []string{url(1)}), want: "update m1"},

@@ -139,7 +139,8 @@ func TestRealLockThatIsWaitedFor(t *testing.T) {
 	}
 	none := func(l *membership.LockedError) { t.Errorf("it waits for %v", l) }
 	lock := acquire(t, func() (membership.Lock, error) { return first.WaitLock(t.Context(), of("cp-1"), none) })
-	other := acquire(t, func() (membership.Lock, error) { return second.Lock(t.Context(), endpoints, "admin@cp1") }) // the lock of the membership
+	// the lock of the membership
+	other := acquire(t, func() (membership.Lock, error) { return second.Lock(t.Context(), endpoints, "admin@cp1") })
 	if err := other.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -215,12 +216,14 @@ func TestRealLockOfADeadOwner(t *testing.T) {
 	}
 	lease, err := etcd.Grant(t.Context(), 3600)
 	if err == nil {
-		_, err = etcd.Put(t.Context(), "etcdha/apiserver", `{"who":"cp-3","since":"2026-03-01T12:00:00Z","clusterID":7}`, clientv3.WithLease(lease.ID))
+		_, err = etcd.Put(t.Context(), "etcdha/apiserver",
+			`{"who":"cp-3","since":"2026-03-01T12:00:00Z","clusterID":7}`, clientv3.WithLease(lease.ID))
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	restored := acquire(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("after a restore", "cp-2's")) }) // the lock is of another cluster
+	// the lock is of another cluster
+	restored := acquire(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("after a restore", "cp-2's")) })
 	if err := restored.Release(t.Context()); err != nil {
 		t.Error(err)
 	}

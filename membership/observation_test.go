@@ -67,7 +67,8 @@ func TestMembersThatDoNotCount(t *testing.T) {
 
 // The state for package quorum contains what was observed of a member.
 func TestState(t *testing.T) {
-	c := membershiptest.New(t, "m1 leader zone=a\nm2 zone=b corrupt\nm3 learner\nm4 stopped\nm5 learner never-started\nm6 behind=9\nm7\nm8\nm9")
+	c := membershiptest.New(t,
+		"m1 leader zone=a\nm2 zone=b corrupt\nm3 learner\nm4 stopped\nm5 learner never-started\nm6 behind=9\nm7\nm8\nm9")
 	state := lookFrom(t, c).State()
 	for name, want := range map[string]quorum.Member{
 		"m1": {Name: "m1", Started: true, Answers: true, CaughtUp: true, Zone: "a"},

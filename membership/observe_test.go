@@ -132,7 +132,8 @@ func TestListWithoutQuorum(t *testing.T) {
 			t.Errorf("seen: %s\nwant: %s", got, want)
 		}
 		found := membership.Findings(o)
-		if lost := texts(found, "quorum-lost"); len(lost) != 1 || !strings.Contains(lost[0], "newest first: m2 (term 4, index 100001), m4 (term 4, index 100000)") {
+		lost := texts(found, "quorum-lost")
+		if len(lost) != 1 || !strings.Contains(lost[0], "newest first: m2 (term 4, index 100001), m4 (term 4, index 100000)") {
 			t.Errorf("findings: %q", lost)
 		}
 		const differs = "m4 has a different member list: m3 is only in that list"
@@ -152,7 +153,8 @@ func TestNobodyAnswers(t *testing.T) {
 	if want := "observe cluster: https://192.0.2.1:2379: connection refused"; !strings.HasPrefix(fmt.Sprint(err), want) {
 		t.Errorf("got the error %v, want the prefix %q", err, want)
 	}
-	if _, err := membership.Observe(t.Context(), c, membership.ObserveOptions{Now: c.Now}); err == nil || err.Error() != "observe cluster: no endpoints" {
+	_, err = membership.Observe(t.Context(), c, membership.ObserveOptions{Now: c.Now})
+	if err == nil || err.Error() != "observe cluster: no endpoints" {
 		t.Errorf("without endpoints: %v", err)
 	}
 }
@@ -169,7 +171,8 @@ func TestObserveEndsWithItsContext(t *testing.T) {
 // A learner returns no member list, so it is not enough as the only endpoint.
 func TestOnlyALearner(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2 learner")
-	if _, err := membership.Observe(t.Context(), c, lookAt(c, c.Endpoints()[1])); err == nil || !strings.Contains(err.Error(), "not supported for learner") {
+	_, err := membership.Observe(t.Context(), c, lookAt(c, c.Endpoints()[1]))
+	if err == nil || !strings.Contains(err.Error(), "not supported for learner") {
 		t.Errorf("%v", err)
 	}
 }
@@ -227,7 +230,8 @@ func TestEndpointLeadsToAnotherMember(t *testing.T) {
 
 // The cluster is that of the first endpoint that answers.
 func TestEndpointsOfTwoClusters(t *testing.T) {
-	one := membershiptest.New(t, "m1 leader client=https://192.0.2.1:2379\nm2 stopped client=https://192.0.2.2:2379\nm3 client=https://192.0.2.3:2379")
+	one := membershiptest.New(t,
+		"m1 leader client=https://192.0.2.1:2379\nm2 stopped client=https://192.0.2.2:2379\nm3 client=https://192.0.2.3:2379")
 	two := membershiptest.New(t, "cluster id=beef\nx1 leader client=https://192.0.2.11:2379")
 	both := twoClusters{one, two}
 	options := lookAt(one, "https://192.0.2.2:2379", "https://192.0.2.1:2379", "https://192.0.2.11:2379")

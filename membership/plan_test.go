@@ -89,7 +89,8 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			  remove m3: cannot take the cluster lock while an etcd alarm is active; clear the alarm first. To see it, run etcdha alarm list`,
 		},
 		{
-			"a bug of a version", "m1 leader version=3.6.11\nm2 version=3.6.11\nm3 version=3.6.11\nm4 learner version=3.6.11 id=deadbeef00000004", membership.Update("m4", []string{url(9)}), `
+			"a bug of a version", "m1 leader version=3.6.11\nm2 version=3.6.11\nm3 version=3.6.11\nm4 learner version=3.6.11 id=deadbeef00000004",
+			membership.Update("m4", []string{url(9)}), `
 			update m4 deadbeef00000004: 3/3 3/3 3/3
 			  update m4: m1 runs etcd 3.6.11, which turns a learner into a voter when its peer URLs are updated; ` +
 				`remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first
@@ -106,7 +107,8 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		var got, want []string
 		for _, planned := range membership.MakePlan(o, steps) {
 			b, d, a := planned.Before, planned.During, planned.After
-			got = append(got, fmt.Sprintf("%s %s: %d/%d %d/%d %d/%d", planned.Step, planned.Step.ID, b.Able, b.Voters, d.Able, d.Voters, a.Able, a.Voters))
+			got = append(got, fmt.Sprintf("%s %s: %d/%d %d/%d %d/%d",
+				planned.Step, planned.Step.ID, b.Able, b.Voters, d.Able, d.Voters, a.Able, a.Voters))
 			if err := planned.Refused(); err != nil {
 				got = append(got, strings.Split(err.Error()+"; "+planned.Remedy(), "\n")...)
 			}

@@ -93,7 +93,8 @@ func TestANewMemberHasTheSettingsOfTheOthers(t *testing.T) {
 	for cluster, want := range map[string]string{
 		"m1 leader" + alike + "\nm2":                          "--quota-backend-bytes=8589934592 --election-timeout=5000",
 		"m1 leader" + alike + "\nm2" + alike + "\nm3 stopped": "--quota-backend-bytes=8589934592 --election-timeout=5000",
-		"m1 leader version=3.5.35 flag=--quota-backend-bytes=4294967296 flag=--max-request-bytes=10485760": "--quota-backend-bytes=4294967296 --max-request-bytes=10485760",
+		"m1 leader version=3.5.35 flag=--quota-backend-bytes=4294967296 flag=--max-request-bytes=10485760": "--quota-backend-bytes=4294967296 " +
+			"--max-request-bytes=10485760",
 		"m1 leader quota=2GiB": "",
 		"m1 leader configured": "# Could not read these flags from the other members: --heartbeat-interval --election-timeout " +
 			"--auto-compaction-mode --auto-compaction-retention --max-request-bytes --max-txn-ops --auth-token",
@@ -122,7 +123,8 @@ func TestANewMemberHasTheSettingsOfTheOthers(t *testing.T) {
 
 // Members that keep their WAL outside of their data directories do so on each host, and an old one must not be left there.
 func TestTheWALIsWhereTheOthersHaveIt(t *testing.T) {
-	o := observe(t, membershiptest.New(t, "m1 leader flag=--wal-dir=/fast/wal\nm2 flag=--wal-dir=/fast/wal\nm4 learner never-started id=deadbeef00000004"))
+	o := observe(t,
+		membershiptest.New(t, "m1 leader flag=--wal-dir=/fast/wal\nm2 flag=--wal-dir=/fast/wal\nm4 learner never-started id=deadbeef00000004"))
 	text, err := membership.NewMember(o, 0xdeadbeef00000004, "m4").Render(membership.RenderStaticPod)
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +138,8 @@ func TestTheWALIsWhereTheOthersHaveIt(t *testing.T) {
 
 // A member that runs is written as it was started, with its own certificates, and keeps its data. It bootstraps no cluster.
 func TestRenderARunningMember(t *testing.T) {
-	flags := []string{"--name=m1", "--data-dir=/data/etcd", "--wal-dir=/fast/wal", "--cert-file=/etc/ssl/etcd/m1.crt", "--listen-metrics-urls=http://0.0.0.0:9979", "--quota-backend-bytes=8589934592", "--initial-cluster-state=new"}
+	flags := []string{"--name=m1", "--data-dir=/data/etcd", "--wal-dir=/fast/wal", "--cert-file=/etc/ssl/etcd/m1.crt",
+		"--listen-metrics-urls=http://0.0.0.0:9979", "--quota-backend-bytes=8589934592", "--initial-cluster-state=new"}
 	o := observe(t, membershiptest.New(t, "m1 leader flag="+strings.Join(flags[1:], " flag=")))
 
 	text, err := membership.RunningMember(o, &o.Members[0]).Render(membership.RenderStaticPod)
@@ -163,7 +166,8 @@ func TestRenderARunningMember(t *testing.T) {
 	for _, v := range p.Spec.Volumes {
 		paths = append(paths, v.HostPath.Path)
 	}
-	if want := []string{"/etc/kubernetes/pki/etcd", "/data/etcd", "/fast", "/etc/ssl/etcd"}; !slices.Equal(paths, want) || len(etcd.VolumeMounts) != len(want) {
+	want := []string{"/etc/kubernetes/pki/etcd", "/data/etcd", "/fast", "/etc/ssl/etcd"}
+	if !slices.Equal(paths, want) || len(etcd.VolumeMounts) != len(want) {
 		t.Errorf("volumes %q, want %q", paths, want)
 	}
 }
@@ -249,7 +253,11 @@ type pod struct {
 func TestRenderStaticPod(t *testing.T) {
 	for version, want := range map[string][]string{
 		"3.6.16": {"registry.k8s.io/etcd:v3.6.16", "--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s"},
-		"3.5.35": {"registry.k8s.io/etcd:v3.5.35", "--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s"},
+		"3.5.35": {
+			"registry.k8s.io/etcd:v3.5.35",
+			"--experimental-initial-corrupt-check=true",
+			"--experimental-watch-progress-notify-interval=5s",
+		},
 	} {
 		n := added(t, odd)
 		n.Version = version
@@ -268,7 +276,8 @@ func TestRenderStaticPod(t *testing.T) {
 			t.Fatalf("want a Pod in kube-system with hostNetwork, got\n%s", text)
 		}
 		etcd := p.Spec.Containers[0]
-		for _, w := range append(want, "--name="+strings.ReplaceAll(odd, "$(", "$$("), "--initial-cluster-state=existing", "--listen-metrics-urls=http://127.0.0.1:2381") {
+		for _, w := range append(want, "--name="+strings.ReplaceAll(odd, "$(", "$$("),
+			"--initial-cluster-state=existing", "--listen-metrics-urls=http://127.0.0.1:2381") {
 			if !slices.Contains(append(etcd.Command, etcd.Image), w) {
 				t.Errorf("no %s in\n%s", w, text)
 			}
@@ -286,7 +295,8 @@ func TestRenderStaticPod(t *testing.T) {
 				t.Errorf("volume %+v", v)
 			}
 		}
-		if !strings.Contains(text, "#   [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi\n") {
+		if !strings.Contains(text, "#   [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv "+
+			"/var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi\n") {
 			t.Errorf("nothing is moved aside:\n%s", text)
 		}
 	}
@@ -300,7 +310,8 @@ func TestRenderSystemd(t *testing.T) {
 	}
 
 	for _, want := range []string{
-		"#   [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi\n",
+		"#   [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv /var/lib/etcd/member " +
+			"/var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi\n",
 		"\n[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=/usr/local/bin/etcd \\\n",
 		`  "--name=it's $$(HOME) \"$${x}\" %%n \\ # & ; * {}: é" ` + "\\\n",
 		"  --initial-cluster-state=existing \\\n",
@@ -320,10 +331,14 @@ func TestRenderSystemd(t *testing.T) {
 // etcd listens at addresses, not at names, and at each port once.
 func TestListenAddressesOfANewMember(t *testing.T) {
 	for peer, want := range map[string]string{
-		"https://m4.example:2380":    "--listen-peer-urls=https://0.0.0.0:2380 --advertise-client-urls=https://m4.example:2379 --listen-client-urls=https://0.0.0.0:2379",
-		"https://[2001:db8::4]:2380": "--listen-peer-urls='https://[2001:db8::4]:2380' --advertise-client-urls='https://[2001:db8::4]:2379' --listen-client-urls='https://[::1]:2379,https://[2001:db8::4]:2379'",
-		"https://127.0.0.1:2380":     "--listen-peer-urls=https://127.0.0.1:2380 --advertise-client-urls=https://127.0.0.1:2379 --listen-client-urls=https://127.0.0.1:2379",
-		"http://192.0.2.4:2380":      "--listen-peer-urls=http://192.0.2.4:2380 --advertise-client-urls=https://192.0.2.4:2379 --listen-client-urls=https://127.0.0.1:2379,https://192.0.2.4:2379",
+		"https://m4.example:2380": "--listen-peer-urls=https://0.0.0.0:2380 " +
+			"--advertise-client-urls=https://m4.example:2379 --listen-client-urls=https://0.0.0.0:2379",
+		"https://[2001:db8::4]:2380": "--listen-peer-urls='https://[2001:db8::4]:2380' --advertise-client-urls='https://[2001:db8::4]:2379' " +
+			"--listen-client-urls='https://[::1]:2379,https://[2001:db8::4]:2379'",
+		"https://127.0.0.1:2380": "--listen-peer-urls=https://127.0.0.1:2380 " +
+			"--advertise-client-urls=https://127.0.0.1:2379 --listen-client-urls=https://127.0.0.1:2379",
+		"http://192.0.2.4:2380": "--listen-peer-urls=http://192.0.2.4:2380 --advertise-client-urls=https://192.0.2.4:2379 " +
+			"--listen-client-urls=https://127.0.0.1:2379,https://192.0.2.4:2379",
 	} {
 		o := observe(t, membershiptest.New(t, threeVoters+"\nm4 learner never-started id=deadbeef00000004 peer="+peer))
 		text, err := membership.NewMember(o, 0xdeadbeef00000004, "m4").Render(membership.RenderFlags)

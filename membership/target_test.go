@@ -80,7 +80,8 @@ func TestInvalidTargetsAreRefused(t *testing.T) {
 		"h1:2380", "https://h1", "https://:2380", "ftp://h1:2380", "https://h1:2380/", "https://h1:2380?a", "https://u@h1:2380",
 		"https://h1:2380#a", "unix://s:0", "https://h1:port", "https://h1:23800000",
 	} {
-		if _, err := membership.ParseTarget([]byte("members: [{name: m1, peerURLs: ['" + url + "']}]")); !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), url) {
+		_, err := membership.ParseTarget([]byte("members: [{name: m1, peerURLs: ['" + url + "']}]"))
+		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), url) {
 			t.Errorf("peer URL %s: error %v", url, err)
 		}
 	}
@@ -98,7 +99,10 @@ func FuzzParseTarget(f *testing.F) {
 			return
 		}
 		// A target that is accepted can be reached from a cluster of another member.
-		o := &membership.Observation{Members: []membership.Member{{Listed: membership.Listed{ID: 1, PeerURLs: []string{"https://other:2380"}}}}, HasQuorum: true}
+		o := &membership.Observation{
+			Members:   []membership.Member{{Listed: membership.Listed{ID: 1, PeerURLs: []string{"https://other:2380"}}}},
+			HasQuorum: true,
+		}
 		if _, err := membership.Reach(target).Steps(o); err != nil {
 			t.Errorf("%q: %v", text, err)
 		}

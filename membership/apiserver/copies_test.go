@@ -15,7 +15,8 @@ import (
 func TestCopies(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "copies")
 	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.FixedZone("", 3600))
-	c, other := copies{dir: dir, file: "/etc/kubernetes/manifests/kube-apiserver.yaml"}, copies{dir: dir, file: "/etc/kubernetes/manifests/kube-apiserver"}
+	c := copies{dir: dir, file: "/etc/kubernetes/manifests/kube-apiserver.yaml"}
+	other := copies{dir: dir, file: "/etc/kubernetes/manifests/kube-apiserver"}
 	long := copies{dir: dir, file: "/" + strings.Repeat("directory/", 40) + "kube-apiserver.yaml"}
 
 	keep := func(c copies, text string, at time.Time, want string) {

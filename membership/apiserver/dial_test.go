@@ -54,7 +54,11 @@ func TestAskRealMembers(t *testing.T) {
 				"hint: the certificate must be signed by the CA that etcd trusts"}},
 		{"no client certificate", []string{ca}, []string{one + ": the server requires a client certificate",
 			"hint: specify a client certificate and its key"}},
-		{"another CA", []string{"--etcd-cafile=" + strange.File, cert, key}, []string{one + ": the server's certificate is signed by a CA that is not trusted here"}},
+		{
+			"another CA",
+			[]string{"--etcd-cafile=" + strange.File, cert, key},
+			[]string{one + ": the server's certificate is signed by a CA that is not trusted here"},
+		},
 		{"a file that is not there", []string{ca + ".old", cert, key},
 			[]string{one + ": cannot read the file named in the apiserver's --etcd-cafile flag: ", "no such file"}},
 		{"no file is there", []string{ca + ".old", cert + ".old", key + ".old"},

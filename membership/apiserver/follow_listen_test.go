@@ -78,7 +78,8 @@ func TestHealthIsServedWithTheApiserversCertificate(t *testing.T) {
 	}
 
 	second := n.serving() // rotates the certificate
-	if got, err := body(t, trusting(second), "https://"+address+"/metrics"); !strings.Contains(got, "etcdha_apiserver_in_step 0") || err != nil {
+	got, err := body(t, trusting(second), "https://"+address+"/metrics")
+	if !strings.Contains(got, "etcdha_apiserver_in_step 0") || err != nil {
 		t.Errorf("metrics after the rotation: %q, %v", got, err)
 	}
 	if _, err := body(t, trusting(first), "https://"+address+"/healthz"); err == nil {
@@ -135,7 +136,9 @@ func TestInvalidListenAddresses(t *testing.T) {
 		t.Errorf("the file: %q, %v", data, err)
 	}
 	name := followedFile[1:]
-	n.files[name] = &fstest.MapFile{Data: []byte(strings.ReplaceAll(string(n.files[name].Data), "    - --tls-cert-file=/etc/kubernetes/pki/apiserver.crt\n", ""))}
+	n.files[name] = &fstest.MapFile{
+		Data: []byte(strings.ReplaceAll(string(n.files[name].Data), "    - --tls-cert-file=/etc/kubernetes/pki/apiserver.crt\n", "")),
+	}
 	if _, err := n.follower.Listen("127.0.0.1:0"); !errors.Is(err, errNoCertificate) || !strings.Contains(fail.Hint(err), "unix://") {
 		t.Errorf("without a certificate: %v, hint %q", err, fail.Hint(err))
 	}

@@ -28,7 +28,12 @@ func TestReportHasMembersOfServers(t *testing.T) {
 		{"a name that has said who it is", []string{"https://etcd-2.example.com:2379"}, nil, []uint64{2}},
 		{"a load balancer", []string{"https://etcd.example.com:2379"}, nil, nil},
 		{"one that is gone", urls(1, 5), nil, nil},
-		{"overrides", urls(1), []string{"--etcd-servers-overrides=/events#https://10.7.7.7:2379;https://10.0.0.2:2379,/leases#https://10.7.7.8:2379"}, []uint64{1, 2}},
+		{
+			"overrides",
+			urls(1),
+			[]string{"--etcd-servers-overrides=/events#https://10.7.7.7:2379;https://10.0.0.2:2379,/leases#https://10.7.7.8:2379"},
+			[]uint64{1, 2},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := &etcdservers.File{Path: followedFile, Servers: c.servers, Args: c.args}
@@ -49,7 +54,11 @@ func TestReportOfOverridesWithNames(t *testing.T) {
 	silent := voter(2)
 	silent.Healthy = false
 	members := &Membership{ClusterID: 77, Members: []Member{voter(1), silent}}
-	f := &etcdservers.File{Path: followedFile, Servers: urls(1), Args: []string{"--etcd-servers-overrides=/events#https://events.example.com:2379"}}
+	f := &etcdservers.File{
+		Path:    followedFile,
+		Servers: urls(1),
+		Args:    []string{"--etcd-servers-overrides=/events#https://events.example.com:2379"},
+	}
 	r, err := NewReport(f, members, Wish{Current: f.Servers, Members: members.Members, Answers: map[string]uint64{}}, nil)
 	if err != nil || !slices.Equal(r.Members, []uint64{1}) {
 		t.Errorf("members %v, %v", r.Members, err)

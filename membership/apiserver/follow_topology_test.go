@@ -131,7 +131,11 @@ func TestMemberOfAServer(t *testing.T) {
 		says []Server // answers, in order
 		want map[string]uint64
 	}{
-		{"always the same", []Server{{ClusterID: 77, MemberID: 2}, {ClusterID: 77, MemberID: 2}, {ClusterID: 77, MemberID: 2}}, map[string]uint64{server: 2}},
+		{
+			"always the same",
+			[]Server{{ClusterID: 77, MemberID: 2}, {ClusterID: 77, MemberID: 2}, {ClusterID: 77, MemberID: 2}},
+			map[string]uint64{server: 2},
+		},
 		{"a balancer", []Server{{ClusterID: 77, MemberID: 2}, {ClusterID: 77, MemberID: 2}, {ClusterID: 77, MemberID: 3}}, nil},
 		{"of another cluster", []Server{{ClusterID: 78, MemberID: 2}, {ClusterID: 78, MemberID: 2}, {ClusterID: 78, MemberID: 2}}, nil},
 		{"silent", nil, nil},

@@ -111,7 +111,9 @@ func urls(ids ...uint64) []string {
 func (n *followed) write(servers []string) {
 	n.listed = servers
 	if n.plain {
-		n.files[plainFile[1:]] = &fstest.MapFile{Data: fmt.Appendf(nil, "OPTS=\"--secure-port=6443 --etcd-servers=%s\"\n", strings.Join(servers, ","))}
+		n.files[plainFile[1:]] = &fstest.MapFile{
+			Data: fmt.Appendf(nil, "OPTS=\"--secure-port=6443 --etcd-servers=%s\"\n", strings.Join(servers, ",")),
+		}
 		return
 	}
 	n.files[followedFile[1:]] = &fstest.MapFile{Data: fmt.Appendf(nil, `apiVersion: v1

@@ -134,7 +134,8 @@ func TestProcesses(t *testing.T) {
 	if _, err := (procHost{root}).APIServers(t.Context()); err == nil || !strings.Contains(err.Error(), "read process 90") {
 		t.Errorf("invalid stat: %v", err)
 	}
-	if _, err := (procHost{filepath.Join(root, "none")}).APIServers(t.Context()); !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), "list processes: ") {
+	_, err = (procHost{filepath.Join(root, "none")}).APIServers(t.Context())
+	if !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), "list processes: ") {
 		t.Errorf("without /proc: %v", err)
 	}
 }
@@ -143,7 +144,8 @@ func TestProcesses(t *testing.T) {
 func TestProcessOfAUnit(t *testing.T) {
 	for _, program := range []string{
 		"/usr/bin/kube-apiserver", "/opt/kubernetes/kube-apiserver-1.30.2", "/opt/kube-apiserver-v1.36", "/opt/kube-apiserver-linux-amd64",
-		"/usr/bin/nice -n 5 /opt/kube-apiserver_1.30", "/opt/hyperkube apiserver", "/usr/bin/hyperkube kube-apiserver", "/usr/local/bin/apiserver",
+		"/usr/bin/nice -n 5 /opt/kube-apiserver_1.30", "/opt/hyperkube apiserver",
+		"/usr/bin/hyperkube kube-apiserver", "/usr/local/bin/apiserver",
 	} {
 		unit := "[Service]\nExecStart=" + program + " --etcd-servers=" + three[0] + "\n"
 		f, err := etcdservers.Read(fstest.MapFS{"etc/systemd/system/a.service": {Data: []byte(unit)}}, "/etc/systemd/system/a.service")

@@ -41,7 +41,11 @@ func startKubernetes(t *testing.T, clusterConfiguration string) *kubernetes {
 		}
 	}
 	server := httptest.NewUnstartedServer(k)
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{k.ca.Pair(t, "apiserver")}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: k.ca.Pool}
+	server.TLS = &tls.Config{
+		Certificates: []tls.Certificate{k.ca.Pair(t, "apiserver")},
+		ClientAuth:   tls.VerifyClientCertIfGiven,
+		ClientCAs:    k.ca.Pool,
+	}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) // expected errors of clients that do not trust it
 	http2test.Start(server)
 	t.Cleanup(server.Close)

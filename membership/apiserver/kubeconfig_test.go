@@ -23,11 +23,19 @@ func TestKubeconfig(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct{ cluster, user, who string }{
-		"data":     {"certificate-authority-data: " + inline(k.ca.File), "client-certificate-data: " + inline(cert) + "\nclient-key-data: " + inline(key), "kubernetes-super-admin"},
-		"files":    {"certificate-authority: " + k.ca.File, "client-certificate: " + cert + "\nclient-key: " + key, "kubernetes-super-admin"},
-		"relative": {"certificate-authority: ca.crt", "client-certificate: kubernetes-super-admin.crt\nclient-key: kubernetes-super-admin.key", "kubernetes-super-admin"},
-		"name":     {"certificate-authority: ca.crt\ntls-server-name: 127.0.0.1", "token: abc", "abc"},
-		"file":     {"certificate-authority: ca.crt", "token: abc\ntokenFile: token", "from-a-file"},
+		"data": {
+			"certificate-authority-data: " + inline(k.ca.File),
+			"client-certificate-data: " + inline(cert) + "\nclient-key-data: " + inline(key),
+			"kubernetes-super-admin",
+		},
+		"files": {"certificate-authority: " + k.ca.File, "client-certificate: " + cert + "\nclient-key: " + key, "kubernetes-super-admin"},
+		"relative": {
+			"certificate-authority: ca.crt",
+			"client-certificate: kubernetes-super-admin.crt\nclient-key: kubernetes-super-admin.key",
+			"kubernetes-super-admin",
+		},
+		"name": {"certificate-authority: ca.crt\ntls-server-name: 127.0.0.1", "token: abc", "abc"},
+		"file": {"certificate-authority: ca.crt", "token: abc\ntokenFile: token", "from-a-file"},
 	} {
 		client, err := OpenKube(k.writeConfig(t, c.cluster, c.user))
 		if err != nil {

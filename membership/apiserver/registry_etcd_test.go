@@ -63,8 +63,18 @@ func TestRegistry(t *testing.T) {
 		t.Errorf("first mark (-want +got):\n%s", cmp.Diff(m3, marks[0]))
 	}
 
-	report := Report{Host: "cp-1", Addresses: []string{"192.0.2.10"}, File: "/etc/kubernetes/manifests/kube-apiserver.yaml", Topology: External,
-		Servers: []string{"https://192.0.2.1:2379"}, ClusterID: clusterID(t, e), Members: []uint64{0xa1, 1<<64 - 1}, Agent: true, At: morning, Revision: revision}
+	report := Report{
+		Host:      "cp-1",
+		Addresses: []string{"192.0.2.10"},
+		File:      "/etc/kubernetes/manifests/kube-apiserver.yaml",
+		Topology:  External,
+		Servers:   []string{"https://192.0.2.1:2379"},
+		ClusterID: clusterID(t, e),
+		Members:   []uint64{0xa1, 1<<64 - 1},
+		Agent:     true,
+		At:        morning,
+		Revision:  revision,
+	}
 	if err := r.Report(t.Context(), report); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,11 @@ import (
 
 func TestImageOfTheOtherMembers(t *testing.T) {
 	pod := func(name, annotation, image string) *mvccpb.KeyValue {
-		return &mvccpb.KeyValue{Value: fmt.Appendf(nil, `{"metadata": {"name": %q, "annotations": {%q: "1"}}, "spec": {"nodeName": "cp1", "containers": [{"image": %q}]}}`, name, annotation, image)}
+		return &mvccpb.KeyValue{
+			Value: fmt.Appendf(nil,
+				`{"metadata": {"name": %q, "annotations": {%q: "1"}}, "spec": {"nodeName": "cp1", "containers": [{"image": %q}]}}`,
+				name, annotation, image),
+		}
 	}
 	pods := []*mvccpb.KeyValue{
 		{Value: []byte("k8s:enc:aescbc:v1:key:...")},

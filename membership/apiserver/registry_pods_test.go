@@ -117,7 +117,16 @@ func TestPodCountsBesideAReport(t *testing.T) {
 		"by hand, and the list is changed":     {here, false, "https://192.0.2.99:2379", false},
 		"by an agent, which will report again": {here, true, "https://127.0.0.1:2379", false},
 	} {
-		last := Report{Host: "cp1", Addresses: []string{"192.0.2.10"}, File: "/a.yaml", Topology: External, Servers: []string{c.server}, ClusterID: c.cluster, Members: []uint64{own}, Agent: c.agent}
+		last := Report{
+			Host:      "cp1",
+			Addresses: []string{"192.0.2.10"},
+			File:      "/a.yaml",
+			Topology:  External,
+			Servers:   []string{c.server},
+			ClusterID: c.cluster,
+			Members:   []uint64{own},
+			Agent:     c.agent,
+		}
 		if err := r.Report(t.Context(), last); err != nil {
 			t.Fatal(err)
 		}

@@ -50,7 +50,8 @@ func TestReportsFindTheirApiserver(t *testing.T) {
 			[]string{"cp-4 (192.0.2.24)", "cp-4 (192.0.2.24)"},
 		},
 		"two apiservers on one host, whose agent only one has": {
-			[]Endpoint{at("192.0.2.24", 1), at("192.0.2.24", 2)}, []Report{said("cp-4", 9, 0, "192.0.2.24"), second(said("cp-4", 2, long, "192.0.2.24"))},
+			[]Endpoint{at("192.0.2.24", 1), at("192.0.2.24", 2)},
+			[]Report{said("cp-4", 9, 0, "192.0.2.24"), second(said("cp-4", 2, long, "192.0.2.24"))},
 			[]string{"cp-4 (192.0.2.24)", "cp-4 (192.0.2.24)"},
 		},
 		"two apiservers on one host, of which one has reported": {

@@ -18,7 +18,13 @@ func TestUnconfirmed(t *testing.T) {
 	mark := Withdrawal{ID: 0xa3, Name: "m3", Revision: 100}
 	const cluster = 0xc1
 	report := func(change func(*Report)) *Report {
-		r := &Report{Host: "cp-1", Addresses: []string{"192.0.2.21", "2001:db8::21"}, ClusterID: cluster, Members: []uint64{0xa1, 0xa2}, Revision: 101}
+		r := &Report{
+			Host:      "cp-1",
+			Addresses: []string{"192.0.2.21", "2001:db8::21"},
+			ClusterID: cluster,
+			Members:   []uint64{0xa1, 0xa2},
+			Revision:  101,
+		}
 		if change != nil {
 			change(r)
 		}
@@ -30,18 +36,29 @@ func TestUnconfirmed(t *testing.T) {
 		excused []string
 		want    bool // the host is unconfirmed
 	}{
-		"it was seen without the member":          {report: report(nil)},
-		"nobody has reported":                     {want: true},
-		"it had not seen the mark":                {report: report(func(r *Report) { r.Revision = 99 }), want: true},
-		"it had just seen the mark":               {report: report(func(r *Report) { r.Revision = 100 })},
-		"it reported of another cluster":          {report: report(func(r *Report) { r.ClusterID = 0xc2 }), want: true},
-		"its list still has the member":           {report: report(func(r *Report) { r.Members = append(r.Members, 0xa3) }), want: true},
-		"its list has nothing else":               {report: report(func(r *Report) { r.Topology, r.Members = Stacked, []uint64{0xa3} }), want: true},
-		"excused by its address":                  {excused: []string{"cp-9", "192.0.2.21"}},
-		"excused by its name":                     {report: report(func(r *Report) { r.Revision = 99 }), excused: []string{"CP-1"}},
-		"excused by another address of its host":  {report: report(func(r *Report) { r.Revision = 99 }), excused: []string{"2001:DB8:0::21"}},
-		"another host is excused":                 {report: report(func(r *Report) { r.Revision = 99 }), excused: []string{"cp-2", "192.0.2.22", ""}, want: true},
-		"a name is no beginning of another":       {report: report(func(r *Report) { r.Revision = 99 }), excused: []string{"cp", "192.0.2.2"}, want: true},
+		"it was seen without the member": {report: report(nil)},
+		"nobody has reported":            {want: true},
+		"it had not seen the mark":       {report: report(func(r *Report) { r.Revision = 99 }), want: true},
+		"it had just seen the mark":      {report: report(func(r *Report) { r.Revision = 100 })},
+		"it reported of another cluster": {report: report(func(r *Report) { r.ClusterID = 0xc2 }), want: true},
+		"its list still has the member":  {report: report(func(r *Report) { r.Members = append(r.Members, 0xa3) }), want: true},
+		"its list has nothing else": {
+			report: report(func(r *Report) { r.Topology, r.Members = Stacked, []uint64{0xa3} }),
+			want:   true,
+		},
+		"excused by its address":                 {excused: []string{"cp-9", "192.0.2.21"}},
+		"excused by its name":                    {report: report(func(r *Report) { r.Revision = 99 }), excused: []string{"CP-1"}},
+		"excused by another address of its host": {report: report(func(r *Report) { r.Revision = 99 }), excused: []string{"2001:DB8:0::21"}},
+		"another host is excused": {
+			report:  report(func(r *Report) { r.Revision = 99 }),
+			excused: []string{"cp-2", "192.0.2.22", ""},
+			want:    true,
+		},
+		"a name is no beginning of another": {
+			report:  report(func(r *Report) { r.Revision = 99 }),
+			excused: []string{"cp", "192.0.2.2"},
+			want:    true,
+		},
 		"nobody has reported, another is excused": {excused: []string{"cp-1"}, want: true},
 		"its report names no members":             {report: report(func(r *Report) { r.Members = nil }), want: true},
 	} {
@@ -163,7 +180,8 @@ func TestApiserversWithLease(t *testing.T) {
 	}
 
 	// Two apiservers share an address, so the holder of the lease is ambiguous.
-	shared := `{"kind":"Endpoints","subsets":[{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6443}]},{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6444}]}]}`
+	shared := `{"kind":"Endpoints","subsets":[{"addresses":[{"ip":"10.0.0.1"}],` +
+		`"ports":[{"port":6443}]},{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6444}]}]}`
 	got, err = registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}},
 		[]*mvccpb.KeyValue{lease("10.0.0.1")})
 	if want := []Endpoint{{Address: "10.0.0.1", Port: 6443}, {Address: "10.0.0.1", Port: 6444}}; err != nil {

@@ -37,7 +37,8 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 			"https://10.0.0.3:2379 has revision 48213 of cluster c1, https://10.0.0.4:2379 has revision 1 of cluster c1",
 			"it has bootstrapped a new cluster: stop that etcd", false},
 		"the present servers joined without data": {func(n *node, _ *Site) { n.Empty = three[:2] },
-			"https://10.0.0.1:2379 has revision 1 of cluster c1, https://10.0.0.2:2379 has revision 1 of cluster c1, https://10.0.0.3:2379 has revision 48213", "", false},
+			"https://10.0.0.1:2379 has revision 1 of cluster c1, https://10.0.0.2:2379 has revision 1 of cluster c1, " +
+				"https://10.0.0.3:2379 has revision 48213", "", false},
 		"no other apiserver is ready": {func(n *node, _ *Site) { n.DownOther = true },
 			"no other apiserver is ready: 192.0.2.11:6443: connection refused", "repair another apiserver", false},
 		"the process is not to be seen": {func(_ *node, s *Site) { s.Host = noProcesses{} },

@@ -56,7 +56,11 @@ func TestResumeKeepsListIfOldServersAreDead(t *testing.T) {
 	for name, c := range map[string]struct {
 		stage stage
 		list  []string
-	}{"the new list never served": {stagePrepared, five}, "taken back, almost": {stageRestoring, five}, "taken back": {stageRestoring, three}} {
+	}{
+		"the new list never served": {stagePrepared, five},
+		"taken back, almost":        {stageRestoring, five},
+		"taken back":                {stageRestoring, three},
+	} {
 		t.Run(name, func(t *testing.T) {
 			n := left(t, c.stage, c.list)
 			n.Broken = five[4:]
@@ -128,7 +132,8 @@ func TestResumeDoesNotRestartTheLastOne(t *testing.T) {
 				return nil
 			}
 			downtime := n.Downtime
-			if err := s.Resume(t.Context(), n.file()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "no other apiserver is ready") {
+			err := s.Resume(t.Context(), n.file())
+			if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "no other apiserver is ready") {
 				t.Errorf("%v", err)
 			}
 			_, interrupted, err := s.Interrupted(n.file())

@@ -95,7 +95,8 @@ func TestInterruptedWhileWaitingForLock(t *testing.T) {
 			cancel()
 		}
 	}
-	if err := n.site().Rewire(ctx, n.file(), five); !errors.Is(err, context.Canceled) || !strings.HasPrefix(err.Error(), "lock the apiservers: ") {
+	err := n.site().Rewire(ctx, n.file(), five)
+	if !errors.Is(err, context.Canceled) || !strings.HasPrefix(err.Error(), "lock the apiservers: ") {
 		t.Error(err)
 	}
 	wantStages(t, n.waits, "locked by somebody else")

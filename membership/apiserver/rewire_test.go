@@ -75,7 +75,8 @@ func TestSameServersChangeNothing(t *testing.T) {
 func TestChangedWithoutRestart(t *testing.T) {
 	n := newNode(t, three)
 	unit := filepath.Join(n.Dir, "kube-apiserver.service")
-	text := "[Service]\nExecStart=/usr/bin/kube-apiserver --advertise-address=192.0.2.10 --secure-port=6443 --etcd-servers=" + strings.Join(five, ",") + "\n"
+	text := "[Service]\nExecStart=/usr/bin/kube-apiserver --advertise-address=192.0.2.10 " +
+		"--secure-port=6443 --etcd-servers=" + strings.Join(five, ",") + "\n"
 	if err := os.WriteFile(unit, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +173,8 @@ func TestTenCopiesAreKept(t *testing.T) {
 func TestWriteOnly(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "kubeadm.yaml")
-	text := "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\netcd:\n  external:\n    endpoints: # in order\n    - https://10.0.0.1:2379\n"
+	text := "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\netcd:\n" +
+		"  external:\n    endpoints: # in order\n    - https://10.0.0.1:2379\n"
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -152,7 +152,8 @@ func (n *node) Ready(_ context.Context, address string) error {
 // APIServers implements [Host].
 func (n *node) APIServers(context.Context) ([]Process, error) {
 	n.reach("processes")
-	all := []Process{{PID: 99, Start: 1, Args: []string{"kube-apiserver", "--advertise-address=192.0.2.11", "--secure-port=6443", "--etcd-servers=https://10.9.9.9:2379"}}}
+	all := []Process{{PID: 99, Start: 1,
+		Args: []string{"kube-apiserver", "--advertise-address=192.0.2.11", "--secure-port=6443", "--etcd-servers=https://10.9.9.9:2379"}}}
 	for _, p := range n.Running {
 		all = append(all, p.Process)
 	}

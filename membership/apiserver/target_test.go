@@ -59,29 +59,42 @@ func TestChoose(t *testing.T) {
 	}{
 		{"in step", at(2, 3, 1), "", members(3), false, at(2, 3, 1), "", ""},
 		{"additions come last, by name", at(3, 1), "", members(5, on(2, func(m *Member) { m.Name = "z" })), false, at(3, 1, 4, 5, 2), "", ""},
-		{"removed ones go", at(1, 2, 3), "", members(5)[2:], false, at(3, 4, 5), "https://10.0.0.1:2379 does not belong to any member; https://10.0.0.2:2379 does not belong to any member", ""},
+		{"removed ones go", at(1, 2, 3), "", members(5)[2:], false, at(3, 4, 5),
+			"https://10.0.0.1:2379 does not belong to any member; https://10.0.0.2:2379 does not belong to any member", ""},
 		{"learners and such", at(1, 2), "", members(5, on(3, learner), on(4, unstarted), on(5, withdrawn)), false, at(1, 2),
 			"m3 is a learner; 4 has not been started; m5 is withdrawn for removal", ""},
 		{"listed ones that are to go", at(1, 2, 3), "", members(3, on(2, withdrawn), on(3, learner)), false, at(1),
 			"m2 is withdrawn for removal; m3 is a learner", ""},
 		{"an unhealthy one stays", at(1, 2, 3), "", members(4, on(2, down)), false, at(1, 2, 3, 4), "", ""},
-		{"an unhealthy one is not added", at(1, 2, 3), "", members(4, on(4, down)), false, at(1, 2, 3), "m4 is not healthy: connection refused", ""},
-		{"how URLs are written is kept", []string{"https://10.0.0.2:2379/", "HTTPS://10.0.0.1:2379"}, "", members(2), false, []string{"https://10.0.0.2:2379/", "HTTPS://10.0.0.1:2379"}, "", ""},
-		{"the URL that is there is kept", []string{"https://etcd1.example:2379", "https://10.0.0.2:2379"}, "", members(3, on(1, withURLs("https://10.0.0.1:2379", "https://etcd1.example:2379"))), false,
+		{"an unhealthy one is not added", at(1, 2, 3), "", members(4, on(4, down)),
+			false, at(1, 2, 3), "m4 is not healthy: connection refused", ""},
+		{"how URLs are written is kept", []string{"https://10.0.0.2:2379/", "HTTPS://10.0.0.1:2379"}, "",
+			members(2), false, []string{"https://10.0.0.2:2379/", "HTTPS://10.0.0.1:2379"}, "", ""},
+		{"the URL that is there is kept", []string{"https://etcd1.example:2379", "https://10.0.0.2:2379"}, "",
+			members(3, on(1, withURLs("https://10.0.0.1:2379", "https://etcd1.example:2379"))), false,
 			[]string{"https://etcd1.example:2379", "https://10.0.0.2:2379", "https://10.0.0.3:2379"}, "", ""},
 		{"loopback in an external list", []string{here, at(2)[0]}, "", members(3), false, []string{here, at(2)[0], at(3)[0]}, "", ""},
 		{"loopback elsewhere", at(1, 2), "", members(3, on(3, withURLs("https://localhost:2379"))), false, at(1, 2),
 			"m3 has the client URL https://localhost:2379, which other hosts cannot reach", ""},
 		{"a socket", at(1, 2), "", members(3, on(3, withURLs("unix:///run/etcd.sock"))), false, at(1, 2),
 			"m3 has the client URL unix:///run/etcd.sock, which other hosts cannot reach", ""},
-		{"loopback and an address", at(1, 2), "", members(3, on(3, withURLs("https://[::1]:2379", "https://10.0.0.3:2379"))), false, at(1, 2, 3), "", ""},
+		{"loopback and an address", at(1, 2), "", members(3, on(3, withURLs("https://[::1]:2379", "https://10.0.0.3:2379"))),
+			false, at(1, 2, 3), "", ""},
 		{"without TLS", at(1, 2), "", members(3, on(3, withURLs("http://10.0.0.3:2379"))), false, at(1, 2),
 			"m3 has the client URL http://10.0.0.3:2379, but the apiserver connects to etcd over TLS", ""},
-		{"with TLS, and no certificates", []string{"http://10.0.0.1:2379", "http://10.0.0.9:2379"}, "", members(2, on(1, withURLs("http://10.0.0.1:2379"))), true,
+		{
+			"with TLS, and no certificates",
+			[]string{"http://10.0.0.1:2379", "http://10.0.0.9:2379"},
+			"",
+			members(2, on(1, withURLs("http://10.0.0.1:2379"))),
+			true,
 			[]string{"http://10.0.0.1:2379"},
 			"m2 has the client URL https://10.0.0.2:2379, but the apiserver has no CA or certificate for etcd; " +
-				"http://10.0.0.9:2379 does not belong to any member", ""},
-		{"a cluster on one host", []string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, "", members(3, on(1, withURLs("http://127.0.0.1:1")), on(2, withURLs("http://127.0.0.1:2")), on(3, withURLs("http://127.0.0.1:3"))), true,
+				"http://10.0.0.9:2379 does not belong to any member",
+			"",
+		},
+		{"a cluster on one host", []string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, "",
+			members(3, on(1, withURLs("http://127.0.0.1:1")), on(2, withURLs("http://127.0.0.1:2")), on(3, withURLs("http://127.0.0.1:3"))), true,
 			[]string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}, "", ""},
 		{"all at the same loopback", []string{"http://localhost:2379", "http://localhost:2380"}, "",
 			members(2, on(1, withURLs("http://localhost:2379")), on(2, withURLs("http://localhost:2379"))), true, nil, "",
@@ -99,13 +112,18 @@ func TestChoose(t *testing.T) {
 		{"to external", []string{here}, External, members(3), false, at(1, 2, 3), "", ""},
 		{"to external, without its own", []string{here}, External, members(3)[1:], false, at(2, 3), here + " does not belong to any member", ""},
 		{"to stacked", at(3, 1, 2), Stacked, members(3), false, []string{here}, "", ""},
-		{"to stacked, with another port", at(2), Stacked, members(2, on(1, withURLs("https://10.0.0.1:12379"))), false, []string{"https://127.0.0.1:12379"}, "", ""},
-		{"to stacked, IPv6", at(2), Stacked, members(2, on(1, withURLs("https://[fd00::1]:2379"))), false, []string{"https://[::1]:2379"}, "", ""},
-		{"to stacked, and unhealthy", at(1, 2), Stacked, members(2, on(1, down)), false, nil, "", "m1, the member on this host, is not healthy: connection refused"},
+		{"to stacked, with another port", at(2), Stacked, members(2, on(1, withURLs("https://10.0.0.1:12379"))),
+			false, []string{"https://127.0.0.1:12379"}, "", ""},
+		{
+			"to stacked, IPv6", at(2), Stacked, members(2, on(1, withURLs("https://[fd00::1]:2379"))), false, []string{"https://[::1]:2379"}, "", "",
+		},
+		{"to stacked, and unhealthy", at(1, 2), Stacked, members(2, on(1, down)), false, nil,
+			"", "m1, the member on this host, is not healthy: connection refused"},
 		{"to stacked, and none is here", at(2, 3), Stacked, members(3)[1:], false, nil, "", "no etcd member is running on this host"},
 		{"to stacked, and there are two", at(2, 3), Stacked, members(3, on(2, withURLs("https://10.0.0.1:22379"))), false, nil, "",
 			"several etcd members are running on this host: m1 and m2"},
-		{"to stacked, while one is replaced on its host", at(2, 3), Stacked, members(3, on(2, withURLs("https://10.0.0.1:22379")), on(2, withdrawn)), false, []string{here}, "https://10.0.0.2:2379 does not belong to any member", ""},
+		{"to stacked, while one is replaced on its host", at(2, 3), Stacked, members(3, on(2, withURLs("https://10.0.0.1:22379")),
+			on(2, withdrawn)), false, []string{here}, "https://10.0.0.2:2379 does not belong to any member", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := Wish{Current: c.current, Topology: c.topology, Members: c.members, Addresses: []string{"10.0.0.1", "fd00:0::1"}, Secure: !c.plain}
@@ -173,7 +191,9 @@ func TestChoiceInvariants(t *testing.T) {
 func randomWish(r *rand.Rand) Wish {
 	w := Wish{Addresses: []string{"10.0.0.1"}, Secure: true, Members: members(2 + r.IntN(5))}
 	for i := range w.Members {
-		for _, change := range []func(*Member){learner, withdrawn, unstarted, down, withURLs("https://127.0.0.1:2379"), withURLs("http://10.0.0.9:2379")} {
+		for _, change := range []func(*Member){
+			learner, withdrawn, unstarted, down, withURLs("https://127.0.0.1:2379"), withURLs("http://10.0.0.9:2379"),
+		} {
 			if r.IntN(9) == 0 {
 				change(&w.Members[i])
 			}
@@ -225,8 +245,13 @@ func wrong(w Wish, c Choice) string {
 
 func TestTopologyOf(t *testing.T) {
 	for want, lists := range map[Topology][][]string{
-		Stacked:  {{here}, {"https://localhost:2379"}, {"https://[::1]:2379"}, {"https://10.0.0.1:2379"}, {"https://[fd00:0:0::1]:2379"}},
-		External: {{"https://10.0.0.2:2379"}, {here, "https://10.0.0.2:2379"}, {"https://etcd.example:2379"}, {"http://127.0.0.1:1", "http://127.0.0.1:2"}},
+		Stacked: {{here}, {"https://localhost:2379"}, {"https://[::1]:2379"}, {"https://10.0.0.1:2379"}, {"https://[fd00:0:0::1]:2379"}},
+		External: {
+			{"https://10.0.0.2:2379"},
+			{here, "https://10.0.0.2:2379"},
+			{"https://etcd.example:2379"},
+			{"http://127.0.0.1:1", "http://127.0.0.1:2"},
+		},
 	} {
 		for _, servers := range lists {
 			if got := TopologyOf(servers, []string{"10.0.0.1", "fd00::1"}); got != want {

@@ -116,7 +116,8 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 	} else if diff := cmp.Diff(foreseen, used); diff != "" {
 		t.Fatalf("hosts that are awaited and foreseen (-want +got):\n%s", diff)
 	}
-	if want := []string{"cp-1", "cp-2", "cp-4", "cp-5", "192.0.2.3"}; !slices.Equal(used.Hosts, want) || !slices.Equal(used.Members, []string{"m3"}) {
+	if want := []string{"cp-1", "cp-2", "cp-4", "cp-5", "192.0.2.3"}; !slices.Equal(used.Hosts, want) ||
+		!slices.Equal(used.Members, []string{"m3"}) {
 		t.Errorf("%+v", used)
 	}
 	want := []string{

@@ -29,7 +29,11 @@ func TestEtcdOfHost(t *testing.T) {
 	const own = "https://127.0.0.1:2379"
 	kubeadm := pki + "/etcd/healthcheck-client.crt"
 	uses := func(servers ...string) *etcdservers.File {
-		return &etcdservers.File{Path: "/etc/kubernetes/manifests/kube-apiserver.yaml", Servers: servers, Args: []string{"kube-apiserver", "--etcd-certfile=/etc/etcd/client.crt"}}
+		return &etcdservers.File{
+			Path:    "/etc/kubernetes/manifests/kube-apiserver.yaml",
+			Servers: servers,
+			Args:    []string{"kube-apiserver", "--etcd-certfile=/etc/etcd/client.crt"},
+		}
 	}
 	stacked := []string{"etcd", "--listen-client-urls=" + own + ",https://192.0.2.1:2379", "--cert-file=/etc/etcd/server.crt"}
 
@@ -43,10 +47,13 @@ func TestEtcdOfHost(t *testing.T) {
 	}{
 		{"a stacked control plane of kubeadm", uses(own), stacked, pki, []string{own}, kubeadm},
 		{"its apiserver uses all members", uses("https://192.0.2.9:2379", own), stacked, pki, []string{"https://192.0.2.9:2379", own}, kubeadm},
-		{"external etcd", uses("https://192.0.2.8:2379", "https://192.0.2.9:2379"), nil, pki, []string{"https://192.0.2.8:2379", "https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
-		{"external etcd, and another one here", uses("https://192.0.2.9:2379"), stacked, "", []string{"https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
+		{"external etcd", uses("https://192.0.2.8:2379", "https://192.0.2.9:2379"), nil, pki,
+			[]string{"https://192.0.2.8:2379", "https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
+		{"external etcd, and another one here", uses("https://192.0.2.9:2379"), stacked,
+			"", []string{"https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
 		{"etcd without an apiserver", nil, stacked, "", []string{own}, "/etc/etcd/server.crt"},
-		{"it listens at each address", nil, []string{"etcd", "--listen-client-urls", "http://0.0.0.0:4001"}, "", []string{"http://127.0.0.1:4001"}, ""},
+		{"it listens at each address", nil, []string{"etcd", "--listen-client-urls", "http://0.0.0.0:4001"},
+			"", []string{"http://127.0.0.1:4001"}, ""},
 		{"only the certificates of kubeadm", nil, nil, pki, []string{own}, kubeadm},
 		{"a laptop", nil, nil, "", nil, ""},
 	} {

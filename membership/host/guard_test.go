@@ -32,16 +32,20 @@ func boot(t *testing.T, name, text string) *etcdflags.Setup {
 	return etcdflags.OfHost(root)
 }
 
-// An etcd that would bootstrap a cluster refuses to start without its data instead: it knows only itself, and looks for an existing cluster.
+// An etcd that would bootstrap a cluster refuses to start without its data instead: it knows only itself,
+// and looks for an existing cluster.
 func TestGuarded(t *testing.T) {
 	member := &membership.Member{Listed: membership.Listed{Name: "m1", PeerURLs: []string{"https://10.0.0.1:2380"}}}
 	for _, c := range []struct{ name, file, before, after string }{
 		{"the first host of kubeadm", manifest,
 			"spec:\n  containers:\n  - command:\n    - etcd\n    - --initial-cluster=m1=https://10.0.0.1:2380\n    - --name=m1\n    image: etcd\n",
-			"spec:\n  containers:\n  - command:\n    - etcd\n    - --initial-cluster=m1=https://10.0.0.1:2380\n    - --initial-cluster-state=existing\n    - --name=m1\n    image: etcd\n"},
+			"spec:\n  containers:\n  - command:\n    - etcd\n    - --initial-cluster=m1=https://10.0.0.1:2380\n" +
+				"    - --initial-cluster-state=existing\n    - --name=m1\n    image: etcd\n"},
 		{"a host that has joined", manifest,
-			"spec:\n  containers:\n  - command: [etcd, --name=m1, '--initial-cluster=m2=https://10.0.0.2:2380,m1=https://10.0.0.1:2380', --initial-cluster-state=existing]\n    image: etcd\n",
-			"spec:\n  containers:\n  - command: [etcd, --name=m1, '--initial-cluster=m1=https://10.0.0.1:2380', --initial-cluster-state=existing]\n    image: etcd\n"},
+			"spec:\n  containers:\n  - command: [etcd, --name=m1, '--initial-cluster=m2=https://10.0.0.2:2380,m1=https://10.0.0.1:2380', " +
+				"--initial-cluster-state=existing]\n    image: etcd\n",
+			"spec:\n  containers:\n  - command: [etcd, --name=m1, '--initial-cluster=m1=https://10.0.0.1:2380', " +
+				"--initial-cluster-state=existing]\n    image: etcd\n"},
 		{"a host that is guarded", unit,
 			start + "--name m1 --initial-cluster m1=https://10.0.0.1:2380 --initial-cluster-state existing\n", ""},
 		{"a host with discovery that has joined", unit,

@@ -27,7 +27,13 @@ func observe(t *testing.T, c *membershiptest.Cluster) *membership.Observation {
 }
 
 func TestDecide(t *testing.T) {
-	const empty, own, foreign, removed, damaged = "empty", "its own data", "data of another cluster", "data of a removed member", "damaged data"
+	const (
+		empty   = "empty"
+		own     = "its own data"
+		foreign = "data of another cluster"
+		removed = "data of a removed member"
+		damaged = "damaged data"
+	)
 	for _, c := range []struct {
 		cluster string // "": no member answers
 		disk    string

@@ -21,7 +21,11 @@ const clusterHead = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfigurat
 var newAddress = netip.MustParseAddr("192.0.2.4")
 
 func TestKubeadmConfigurationOfANode(t *testing.T) {
-	c := host.KubeadmCluster{Configuration: clusterHead + "etcd:\n  local:\n    dataDir: /srv/etcd\n", Kubelet: "kind: KubeletConfiguration\nmaxPods: 50\n", Untainted: true}
+	c := host.KubeadmCluster{
+		Configuration: clusterHead + "etcd:\n  local:\n    dataDir: /srv/etcd\n",
+		Kubelet:       "kind: KubeletConfiguration\nmaxPods: 50\n",
+		Untainted:     true,
+	}
 	got, err := c.For(host.KubeadmNode{
 		Name: "cp4", Address: newAddress, Port: 7443, Patches: "/patches", Socket: "/run/own.sock",
 		Member: "4", PeerURLs: []string{"https://etcd4.example:2390"},
@@ -74,7 +78,8 @@ func TestEtcdInTheConfigurationOfANode(t *testing.T) {
 	const external = clusterHead + "etcd:\n  external:\n    endpoints: [e1]\n"
 	for before, want := range map[string]string{
 		clusterHead: clusterHead + "etcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state\n      value: existing\n",
-		old + "      initial-cluster: cp1=https://192.0.2.1:2380\n": old + "      initial-cluster: cp4=https://192.0.2.4:2380\n      initial-cluster-state: existing\n",
+		old + "      initial-cluster: cp1=https://192.0.2.1:2380\n": old +
+			"      initial-cluster: cp4=https://192.0.2.4:2380\n      initial-cluster-state: existing\n",
 		external: external,
 	} {
 		c := host.KubeadmCluster{Configuration: before}

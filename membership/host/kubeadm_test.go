@@ -17,17 +17,38 @@ func TestKubeadmGuardsEtcd(t *testing.T) {
 	const head = "# ours\nkind: ClusterConfiguration\napiVersion: kubeadm.k8s.io/"
 	for _, c := range []struct{ name, before, after string }{
 		{"a list", head + "v1beta4\netcd:\n  local:\n    dataDir: /var/lib/etcd # fast\nscheduler: {}\n",
-			head + "v1beta4\netcd:\n  local:\n    dataDir: /var/lib/etcd # fast\n    extraArgs:\n    - name: initial-cluster-state\n      value: existing\nscheduler: {}\n"},
+			head + "v1beta4\netcd:\n  local:\n    dataDir: /var/lib/etcd # fast\n    extraArgs:\n" +
+				"    - name: initial-cluster-state\n      value: existing\nscheduler: {}\n"},
 		{"a list with others", head + "v1\netcd:\n  local:\n    extraArgs:\n    - name: quota-backend-bytes\n      value: \"8589934592\"\n",
-			head + "v1\netcd:\n  local:\n    extraArgs:\n    - name: quota-backend-bytes\n      value: \"8589934592\"\n    - name: initial-cluster-state\n      value: existing\n"},
-		{"a list with another value", head + "v1beta4\netcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state # why?\n      value: new\n",
-			head + "v1beta4\netcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state # why?\n      value: existing\n"},
+			head + "v1\netcd:\n  local:\n    extraArgs:\n    - name: quota-backend-bytes\n" +
+				"      value: \"8589934592\"\n    - name: initial-cluster-state\n      value: existing\n"},
+		{
+			"a list with another value",
+			head + "v1beta4\netcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state # why?\n      value: new\n",
+			head + "v1beta4\netcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state # why?\n      value: existing\n",
+		},
 		{"a map", head + "v1beta3\netcd:\n  local:\n    extraArgs:\n      quota-backend-bytes: \"8589934592\"\n",
 			head + "v1beta3\netcd:\n  local:\n    extraArgs:\n      quota-backend-bytes: \"8589934592\"\n      initial-cluster-state: existing\n"},
-		{"a new map", head + "v1beta3\netcd:\n  local:\n    dataDir: /d\n", head + "v1beta3\netcd:\n  local:\n    dataDir: /d\n    extraArgs:\n      initial-cluster-state: existing\n"},
-		{"defaults only", head + "v1beta4\netcd: {}\n", head + "v1beta4\netcd: {local: {extraArgs: [{name: initial-cluster-state, value: existing}]}}\n"},
-		{"nothing about etcd", head + "v1beta4\n", head + "v1beta4\netcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state\n      value: existing\n"},
-		{"an external etcd", head + "v1beta4\netcd:\n  external:\n      endpoints: [https://10.0.0.1:2379]\n", head + "v1beta4\netcd:\n  external:\n      endpoints: [https://10.0.0.1:2379]\n"},
+		{
+			"a new map",
+			head + "v1beta3\netcd:\n  local:\n    dataDir: /d\n",
+			head + "v1beta3\netcd:\n  local:\n    dataDir: /d\n    extraArgs:\n      initial-cluster-state: existing\n",
+		},
+		{
+			"defaults only",
+			head + "v1beta4\netcd: {}\n",
+			head + "v1beta4\netcd: {local: {extraArgs: [{name: initial-cluster-state, value: existing}]}}\n",
+		},
+		{
+			"nothing about etcd",
+			head + "v1beta4\n",
+			head + "v1beta4\netcd:\n  local:\n    extraArgs:\n    - name: initial-cluster-state\n      value: existing\n",
+		},
+		{
+			"an external etcd",
+			head + "v1beta4\netcd:\n  external:\n      endpoints: [https://10.0.0.1:2379]\n",
+			head + "v1beta4\netcd:\n  external:\n      endpoints: [https://10.0.0.1:2379]\n",
+		},
 	} {
 		if after, err := host.GuardedByKubeadm(c.before); err != nil || after != c.after {
 			t.Errorf("%s: %v\n%s\nwant\n%s", c.name, err, after, c.after)

@@ -11,14 +11,18 @@ func TestKubeadmChangesItsTopology(t *testing.T) {
 	const (
 		head     = "# ours\nkind: ClusterConfiguration\napiVersion: kubeadm.k8s.io/"
 		tail     = "scheduler: {} # as it is\n"
-		external = "etcd:\n  external:\n    caFile: /ca.crt\n    certFile: /client.crt\n    endpoints:\n    - https://10.0.0.1:2379\n    - https://10.0.0.2:2379\n    keyFile: /client.key\n"
-		local    = "etcd:\n  local:\n    dataDir: /var/lib/etcd\n    extraArgs:\n"
-		list     = local + "    - name: election-timeout\n      value: \"3000\"\n    - name: initial-cluster-state\n      value: existing\n"
-		mapping  = local + "      election-timeout: \"3000\"\n      initial-cluster-state: existing\n"
+		external = "etcd:\n  external:\n    caFile: /ca.crt\n    certFile: /client.crt\n    endpoints:\n" +
+			"    - https://10.0.0.1:2379\n    - https://10.0.0.2:2379\n    keyFile: /client.key\n"
+		local   = "etcd:\n  local:\n    dataDir: /var/lib/etcd\n    extraArgs:\n"
+		list    = local + "    - name: election-timeout\n      value: \"3000\"\n    - name: initial-cluster-state\n      value: existing\n"
+		mapping = local + "      election-timeout: \"3000\"\n      initial-cluster-state: existing\n"
 	)
 	toExternal := func(configuration string) (string, error) {
 		return host.ExternalByKubeadm(configuration, host.ExternalEtcd{
-			CAFile: "/ca.crt", CertFile: "/client.crt", KeyFile: "/client.key", Endpoints: []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"},
+			CAFile:    "/ca.crt",
+			CertFile:  "/client.crt",
+			KeyFile:   "/client.key",
+			Endpoints: []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"},
 		})
 	}
 	toStacked := func(configuration string) (string, error) {

@@ -30,7 +30,10 @@ func TestOnlyTheServerListMayChangeInYAML(t *testing.T) {
 	}
 	common := map[edit]bool{
 		{"", ""}: true, {"\n", " # a comment\n"}: true, {is, is + ",https://d:2379"}: false, {is, "https://b:2379"}: false,
-		{is, was}: false, {"kind: ", "x: y\nkind: "}: false, {"apiVersion", "aqiVersion"}: false, {"apiVersion", "---\na: b\n---\napiVersion"}: false,
+		{is, was}:                                    false,
+		{"kind: ", "x: y\nkind: "}:                   false,
+		{"apiVersion", "aqiVersion"}:                 false,
+		{"apiVersion", "---\na: b\n---\napiVersion"}: false,
 	}
 
 	for _, test := range []struct {

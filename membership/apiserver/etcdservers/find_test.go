@@ -8,7 +8,8 @@ import (
 	"testing/fstest"
 )
 
-const manifest = "apiVersion: v1\nkind: Pod\nspec:\n  containers:\n  - name: kube-apiserver\n    command:\n    - kube-apiserver\n    - --etcd-servers=https://10.0.0.1:2379\n"
+const manifest = "apiVersion: v1\nkind: Pod\nspec:\n  containers:\n  - name: kube-apiserver\n" +
+	"    command:\n    - kube-apiserver\n    - --etcd-servers=https://10.0.0.1:2379\n"
 
 func find(t *testing.T, host fs.FS, want ...string) {
 	t.Helper()

@@ -21,24 +21,48 @@ const externalEtcd = "etcd:\n  external:\n    endpoints:\n    - https://10.0.0.1
 func TestConfigurationsThatAreRefused(t *testing.T) {
 	for _, test := range []struct{ name, data, reason string }{
 		{"an old version", clusterConfiguration("v1beta1", externalEtcd), "has version v1beta1"},
-		{"an extra argument", clusterConfiguration("v1beta3", externalEtcd+"apiServer:\n  extraArgs:\n    etcd-servers: https://a:2379\n"), "overrides etcd.external.endpoints"},
-		{"an extra argument in a list", clusterConfiguration("v1beta4", externalEtcd+"apiServer:\n  extraArgs:\n  - name: etcd-servers\n    value: https://a:2379\n"), "overrides"},
+		{
+			"an extra argument",
+			clusterConfiguration("v1beta3", externalEtcd+"apiServer:\n  extraArgs:\n    etcd-servers: https://a:2379\n"),
+			"overrides etcd.external.endpoints",
+		},
+		{
+			"an extra argument in a list",
+			clusterConfiguration("v1beta4", externalEtcd+"apiServer:\n  extraArgs:\n  - name: etcd-servers\n    value: https://a:2379\n"),
+			"overrides",
+		},
 		{"no list", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints: https://a:2379\n"), "is not a list"},
 		{"an empty list", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints: []\n"), "is empty"},
 		{"an empty item", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    -\n    - https://a:2379\n"), "an empty item"},
 		{"a comment in brackets", clusterConfiguration("v1beta3",
 			"etcd:\n  external:\n    endpoints: [https://a:2379, # one\n      https://b:2379]\n"), "a comment inside [...]"},
-		{"two of them", clusterConfiguration("v1beta3", externalEtcd) + "---\n" + clusterConfiguration("v1beta3", externalEtcd), "several ClusterConfigurations"},
+		{
+			"two of them",
+			clusterConfiguration("v1beta3", externalEtcd) + "---\n" + clusterConfiguration("v1beta3", externalEtcd),
+			"several ClusterConfigurations",
+		},
 		{"a template", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - https://${IP}:2379\n"), "is a template"},
 		{"separate ports for HTTP", clusterConfiguration("v1beta4", externalEtcd+"    httpEndpoints:\n    - https://10.0.0.11:2381\n"),
 			"has different URLs"},
 		{"a broken ConfigMap", "kind: ConfigMap\ndata:\n  ClusterConfiguration: |\n    a: [\n", "its ClusterConfiguration is not valid YAML"},
 		{"another ConfigMap", "kind: ConfigMap\ndata:\n  ClusterConfiguration: |\n    a: b\n", "not in the API group kubeadm.k8s.io"},
-		{"a list in a list", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - - https://a:2379\n"), "has an item that is not a string"},
+		{
+			"a list in a list",
+			clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - - https://a:2379\n"),
+			"has an item that is not a string",
+		},
 		{"an anchor on an item", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - &a https://a:2379\n"),
 			"is not on its own line"},
-		{"HTTP that is no list", clusterConfiguration("v1beta4", externalEtcd+"    httpEndpoints: [[]]\n"), "httpEndpoints has an item that is not a string"},
-		{"an alias", clusterConfiguration("v1beta4", "x: [https://a:2379, &e https://b:2379]\netcd:\n  external:\n    endpoints: [*e]\n"), "has an alias"},
+		{
+			"HTTP that is no list",
+			clusterConfiguration("v1beta4", externalEtcd+"    httpEndpoints: [[]]\n"),
+			"httpEndpoints has an item that is not a string",
+		},
+		{
+			"an alias",
+			clusterConfiguration("v1beta4", "x: [https://a:2379, &e https://b:2379]\netcd:\n  external:\n    endpoints: [*e]\n"),
+			"has an alias",
+		},
 		{"twice in a mapping", clusterConfiguration("v1beta4", externalEtcd+externalEtcd), "already set in map"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -92,13 +116,19 @@ func TestEndpointsLineByLine(t *testing.T) {
 		{"a b", "|# the old rack|- https://a:2379  # first||- 'https://b:2379'  # second"},
 		{"a c", "|# the old rack|- https://a:2379  # first||- \"https://c:2379\""},
 		{"c", "|# the old rack||- \"https://c:2379\""},
-		{"a b c d e", "|# the old rack|- https://a:2379  # first||- 'https://b:2379'  # second|- \"https://c:2379\"|- \"https://d:2379\"|- \"https://e:2379\""},
+		{
+			"a b c d e",
+			"|# the old rack|- https://a:2379  # first||- 'https://b:2379'  # second|- \"https://c:2379\"|- \"https://d:2379\"|- \"https://e:2379\"",
+		},
 		{"d a b c", "|# the old rack|- https://d:2379|- https://a:2379  # first||- 'https://b:2379'  # second|- \"https://c:2379\""},
 		{"b c a", "|# the old rack||- 'https://b:2379'  # second|- \"https://c:2379\"|- https://a:2379  # first"},
 		{"d e", "|# the old rack|- https://d:2379  # first||- 'https://e:2379'  # second"},
 		{"a d c", "|# the old rack|- https://a:2379  # first||- 'https://d:2379'  # second|- \"https://c:2379\""},
 		{"a b d e", "|# the old rack|- https://a:2379  # first||- 'https://b:2379'  # second|- \"https://d:2379\"|- \"https://e:2379\""},
-		{"d e f b c", "|# the old rack|- https://d:2379  # first|- https://e:2379|- https://f:2379||- 'https://b:2379'  # second|- \"https://c:2379\""},
+		{
+			"d e f b c",
+			"|# the old rack|- https://d:2379  # first|- https://e:2379|- https://f:2379||- 'https://b:2379'  # second|- \"https://c:2379\"",
+		},
 		{"b d a", "|# the old rack||- 'https://b:2379'  # second|- \"https://d:2379\"|- https://a:2379  # first"},
 		{"c b a", "|# the old rack||- \"https://c:2379\"|- 'https://b:2379'  # second|- https://a:2379  # first"},
 	} {
@@ -227,7 +257,11 @@ func TestEndpointsInBrackets(t *testing.T) {
 		{"[https://a:1]", "a b", "[https://a:1, https://b:1]"},
 		{"[https://a:1]", "b [::1]", "[https://b:1, \"https://[::1]:1\"]"},
 		{"[\n      https://a:1\n    ]", "a b", "[\n      https://a:1,\n      https://b:1\n    ]"},
-		{"[\n    \"https://a:1\",\n    \"https://b:1\",\n    ]", "b c d", "[\n    \"https://b:1\",\n    \"https://c:1\",\n    \"https://d:1\",\n    ]"},
+		{
+			"[\n    \"https://a:1\",\n    \"https://b:1\",\n    ]",
+			"b c d",
+			"[\n    \"https://b:1\",\n    \"https://c:1\",\n    \"https://d:1\",\n    ]",
+		},
 		{"[ \"https://a:1\",\n\"https://b:1\"]", "c a", "[ \"https://c:1\",\n\"https://a:1\"]"},
 	} {
 		var servers []string

@@ -266,7 +266,8 @@ func askEnvironment(t *testing.T, s systemd, osRelease string) string {
 	for _, variable := range slices.Sorted(maps.Keys(asked)) {
 		fmt.Fprintf(&unit, "ExecStart=/bin/true <%s>\n", asked[variable])
 	}
-	l := s.load(t, fstest.MapFS{"etc/systemd/system/ask.service": {Data: []byte(unit.String())}}, "ask.service", "SYSTEMD_OS_RELEASE="+osRelease)
+	l := s.load(t, fstest.MapFS{"etc/systemd/system/ask.service": {Data: []byte(unit.String())}},
+		"ask.service", "SYSTEMD_OS_RELEASE="+osRelease)
 	if len(l.commands) != len(asked) {
 		t.Fatalf("%q\n%s", l.commands, l.complaints)
 	}

@@ -62,15 +62,22 @@ func TestRefusedUnits(t *testing.T) {
 			reason: "--etcd-servers was not found: /run/flags does not exist",
 		},
 		"variable without braces in a word": {
-			files:  map[string]string{unitPath: serviceWith("Environment=ETCD="+twoServers, "ExecStart=/usr/bin/kube-apiserver --etcd-servers=$ETCD")},
+			files: map[string]string{
+				unitPath: serviceWith("Environment=ETCD="+twoServers, "ExecStart=/usr/bin/kube-apiserver --etcd-servers=$ETCD"),
+			},
 			reason: `the server list contains "$ETCD", which systemd does not expand`,
 		},
 		"environment file of this host's name": {
-			files:  map[string]string{unitPath: serviceWith("EnvironmentFile=/etc/%H.env", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}")},
+			files: map[string]string{
+				unitPath: serviceWith("EnvironmentFile=/etc/%H.env", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}"),
+			},
 			reason: "/etc/%H.env does not exist",
 		},
 		"variable that is taken away": {
-			files:  map[string]string{unitPath: serviceWith("Environment=ETCD="+twoServers, "UnsetEnvironment=ETCD", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}")},
+			files: map[string]string{
+				unitPath: serviceWith("Environment=ETCD="+twoServers, "UnsetEnvironment=ETCD",
+					"ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}"),
+			},
 			reason: "the list is empty, because it uses variables that are not set: ETCD",
 		},
 		"flag in two places": {
@@ -99,12 +106,18 @@ func TestRefusedUnits(t *testing.T) {
 			reason: `the unknown prefix '|'`,
 		},
 		"unit that another one hides": {
-			files:  map[string]string{vendored: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers), unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver $X")},
+			files: map[string]string{
+				vendored: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers),
+				unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver $X"),
+			},
 			read:   vendored,
 			reason: "is overridden by " + unitPath,
 		},
 		"drop-in without the list": {
-			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers), unitPath + ".d/a.conf": "[Service]\nLimitNOFILE=1\n"},
+			files: map[string]string{
+				unitPath:               serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers),
+				unitPath + ".d/a.conf": "[Service]\nLimitNOFILE=1\n",
+			},
 			read:   unitPath + ".d/a.conf",
 			reason: "does not contain the server list for kube-apiserver.service",
 		},
@@ -129,11 +142,16 @@ func TestRefusedUnits(t *testing.T) {
 			reason: "runs /usr/local/bin/apiserver.sh, which is a script",
 		},
 		"script on the line": {
-			files:  map[string]string{unitPath: serviceWith("ExecStart=/bin/sh -c 'sleep 1; exec kube-apiserver --etcd-servers=" + twoServers + "'")},
+			files: map[string]string{
+				unitPath: serviceWith("ExecStart=/bin/sh -c 'sleep 1; exec kube-apiserver --etcd-servers=" + twoServers + "'"),
+			},
 			reason: "more than one command",
 		},
 		"generated drop-in": {
-			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver $X"), "/run/systemd/generator/kube-apiserver.service.d/a.conf": "[Service]\nEnvironment=X=--etcd-servers=" + twoServers + "\n"},
+			files: map[string]string{
+				unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver $X"),
+				"/run/systemd/generator/kube-apiserver.service.d/a.conf": "[Service]\nEnvironment=X=--etcd-servers=" + twoServers + "\n",
+			},
 			reason: "is a generated unit",
 		},
 		"comment that may go on": {
@@ -156,7 +174,9 @@ func TestRefusedUnits(t *testing.T) {
 			reason: "kube-apiserver.service:5: runs /usr/bin/flanneld with --etcd-servers, but that program is not kube-apiserver",
 		},
 		"script of a shell": {
-			files:  map[string]string{unitPath: serviceWith("ExecStart=/bin/bash /opt/run.sh --log=/var/log/kube-apiserver --etcd-servers=" + twoServers)},
+			files: map[string]string{
+				unitPath: serviceWith("ExecStart=/bin/bash /opt/run.sh --log=/var/log/kube-apiserver --etcd-servers=" + twoServers),
+			},
 			reason: "runs /bin/bash with --etcd-servers",
 		},
 		"a word that is called apiserver": {
@@ -164,7 +184,9 @@ func TestRefusedUnits(t *testing.T) {
 			reason: "runs /usr/bin/wardle",
 		},
 		"URL behind the list": {
-			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://10.0.0.1:2379, https://10.0.0.2:2379")},
+			files: map[string]string{
+				unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://10.0.0.1:2379, https://10.0.0.2:2379"),
+			},
 			reason: "URLs are separated by a space",
 		},
 		"environment file with two lists": {
@@ -197,10 +219,13 @@ func TestRefusedUnits(t *testing.T) {
 // A change is refused if its result is not certain.
 func TestRefusedChanges(t *testing.T) {
 	for name, unit := range map[string]string{
-		"escapes in the list":     serviceWith(`ExecStart=/usr/bin/kube-apiserver --etcd-servers=https:\x2f\x2f10.0.0.1:2379`),
-		"list in two variables":   serviceWith("Environment=A=https://10.0.0.1:2379 B=https://10.0.0.2:2379", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${A},${B}"),
-		"list in two files":       serviceWith("Environment=A=https://10.0.0.1:2379", "EnvironmentFile=/etc/b.env", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${A},${B}"),
-		"comment within the list": serviceWith(`ExecStart=/usr/bin/kube-apiserver "--etcd-servers=https://10.0.0.1:2379,\`, "# and", `https://10.0.0.2:2379"`),
+		"escapes in the list": serviceWith(`ExecStart=/usr/bin/kube-apiserver --etcd-servers=https:\x2f\x2f10.0.0.1:2379`),
+		"list in two variables": serviceWith("Environment=A=https://10.0.0.1:2379 B=https://10.0.0.2:2379",
+			"ExecStart=/usr/bin/kube-apiserver --etcd-servers=${A},${B}"),
+		"list in two files": serviceWith("Environment=A=https://10.0.0.1:2379", "EnvironmentFile=/etc/b.env",
+			"ExecStart=/usr/bin/kube-apiserver --etcd-servers=${A},${B}"),
+		"comment within the list": serviceWith(`ExecStart=/usr/bin/kube-apiserver "--etcd-servers=https://10.0.0.1:2379,\`,
+			"# and", `https://10.0.0.2:2379"`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, err := Read(on(map[string]string{unitPath: unit, "/etc/b.env": "B=https://10.0.0.2:2379\n"}), unitPath)
@@ -232,12 +257,17 @@ func TestEndsOfLines(t *testing.T) {
 // kube-apiserver is found under its different names, and behind wrappers.
 func TestCommandsOfUnits(t *testing.T) {
 	for _, start := range []string{
-		"/usr/bin/kube-apiserver", "/opt/kube-apiserver-linux-amd64", "/opt/kubernetes/kube-apiserver-1.30.2", "/opt/kube-apiserver-v1.36", "/usr/bin/nice -n 5 /usr/bin/kube-apiserver",
-		"/usr/bin/env GOGC=50 kube-apiserver", "@/usr/bin/kube-apiserver control-plane", "/opt/hyperkube apiserver", "/usr/bin/hyperkube kube-apiserver",
-		"/usr/bin/docker run --net=host registry.k8s.io/kube-apiserver:v1.36.0", "/usr/bin/podman run registry.k8s.io/kube-apiserver-amd64:v1.36.0 kube-apiserver",
-		"/usr/bin/docker run hyperkube-amd64:v1.18 apiserver", "/usr/bin/ctr run registry.k8s.io/kube-apiserver@sha256:00 x", "/usr/local/bin/apiserver",
+		"/usr/bin/kube-apiserver", "/opt/kube-apiserver-linux-amd64", "/opt/kubernetes/kube-apiserver-1.30.2",
+		"/opt/kube-apiserver-v1.36", "/usr/bin/nice -n 5 /usr/bin/kube-apiserver",
+		"/usr/bin/env GOGC=50 kube-apiserver", "@/usr/bin/kube-apiserver control-plane", "/opt/hyperkube apiserver",
+		"/usr/bin/hyperkube kube-apiserver", "/usr/bin/docker run --net=host registry.k8s.io/kube-apiserver:v1.36.0",
+		"/usr/bin/podman run registry.k8s.io/kube-apiserver-amd64:v1.36.0 kube-apiserver",
+		"/usr/bin/docker run hyperkube-amd64:v1.18 apiserver",
+		"/usr/bin/ctr run registry.k8s.io/kube-apiserver@sha256:00 x", "/usr/local/bin/apiserver",
 	} {
-		f, err := Read(on(map[string]string{unitPath: serviceWith("ExecStart=" + start + " --etcd-servers=" + twoServers + " --audit-webhook https://a")}), unitPath)
+		f, err := Read(on(map[string]string{
+			unitPath: serviceWith("ExecStart=" + start + " --etcd-servers=" + twoServers + " --audit-webhook https://a"),
+		}), unitPath)
 		if err != nil || strings.Join(f.Servers, ",") != twoServers {
 			t.Errorf("%s: %+v, %v", start, f, err)
 		}
@@ -247,9 +277,11 @@ func TestCommandsOfUnits(t *testing.T) {
 // A unit without the flag, and a masked unit, are valid and have no list.
 func TestUnitsWithoutAList(t *testing.T) {
 	for name, host := range map[string]fstest.MapFS{
-		"no flag": on(map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers-overrides=/events#https://10.0.0.1:2379")}),
-		"empty":   on(map[string]string{unitPath: ""}),
-		"binary":  on(map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/agent run"), "/usr/bin/agent": "\x7fELF"}),
+		"no flag": on(map[string]string{
+			unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers-overrides=/events#https://10.0.0.1:2379"),
+		}),
+		"empty":  on(map[string]string{unitPath: ""}),
+		"binary": on(map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/agent run"), "/usr/bin/agent": "\x7fELF"}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if f, err := Read(host, unitPath); !errors.Is(err, ErrNotFound) {

@@ -154,7 +154,8 @@ func thereAndBack(t *testing.T, name string, data []byte, target []string) {
 	if !bytes.Equal(back, data) && !leavesTraces(t, f, there) {
 		t.Fatalf("%s to %q and back:\n%s", name, target, diff(string(data), string(back)))
 	}
-	if again := mustRead(t, name, back); !slices.Equal(again.Servers, f.Servers) || !slices.Equal(withoutServers(again.Args), withoutServers(f.Args)) {
+	again := mustRead(t, name, back)
+	if !slices.Equal(again.Servers, f.Servers) || !slices.Equal(withoutServers(again.Args), withoutServers(f.Args)) {
 		t.Fatalf("%s to %q and back reads %q", name, target, again.Servers)
 	}
 }

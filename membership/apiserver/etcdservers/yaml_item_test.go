@@ -72,7 +72,11 @@ func TestRandomManifests(t *testing.T) {
 		var data bytes.Buffer
 		encoder := yaml.NewEncoder(&data)
 		encoder.SetIndent(2 + random.IntN(4))
-		if err := encoder.Encode(map[string]any{"kind": "Pod", "spec": map[string]any{"containers": []any{map[string]any{"name": "a", "command": command}}}}); err != nil {
+		err := encoder.Encode(map[string]any{
+			"kind": "Pod",
+			"spec": map[string]any{"containers": []any{map[string]any{"name": "a", "command": command}}},
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 
@@ -84,7 +88,8 @@ func TestRandomManifests(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, &data)
 		}
-		if back, err := mustRead(t, "kube-apiserver.yaml", there).With(f.Servers); err != nil || strings.ReplaceAll(string(back), `"`, "") != strings.ReplaceAll(data.String(), `"`, "") {
+		back, err := mustRead(t, "kube-apiserver.yaml", there).With(f.Servers)
+		if err != nil || strings.ReplaceAll(string(back), `"`, "") != strings.ReplaceAll(data.String(), `"`, "") {
 			t.Fatalf("%v:\n%s\nwant\n%s", err, back, &data)
 		}
 		changed++
