@@ -131,7 +131,8 @@ func TestEveryRevisionOfTheHistory(t *testing.T) {
 			}
 			for _, rev := range []int64{compacted - 1, newest + 1} {
 				_, err := restore.CutSnapshot(t.Context(), input(snap), atRevision(rev), t.TempDir(), new(bytes.Buffer))
-				if want := fmt.Sprintf("every revision from %d to %d", max(compacted, 1), newest); !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), want) {
+				want := fmt.Sprintf("every revision from %d to %d", max(compacted, 1), newest)
+				if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), want) {
 					t.Errorf("revision %d: %v, hint %q", rev, err, fail.Hint(err))
 				}
 			}

@@ -48,7 +48,8 @@ func TestAnyResponseCountsAsARunningAPIServer(t *testing.T) {
 			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot restore while a kube-apiserver answers at "+server.URL+"/" {
 				t.Errorf("error %v", err)
 			}
-			if hint := fail.Hint(err); !strings.HasPrefix(hint, "stop every kube-apiserver first") || !strings.Contains(hint, "--apiserver-stopped") {
+			hint := fail.Hint(err)
+			if !strings.HasPrefix(hint, "stop every kube-apiserver first") || !strings.Contains(hint, "--apiserver-stopped") {
 				t.Errorf("hint %q", hint)
 			}
 		})

@@ -144,7 +144,13 @@ func TestOwnerOfAnExistingDataDirectory(t *testing.T) {
 	o := options(link, oneMember)
 	o.Owner = &stranger
 	mustRestore(t, newSnapshot(t), o)
-	for name, want := range map[string]restore.Owner{"disk": stranger, "disk/member": stranger, "disk/lost+found": own, "etcd": own, ".": own} {
+	for name, want := range map[string]restore.Owner{
+		"disk":            stranger,
+		"disk/member":     stranger,
+		"disk/lost+found": own,
+		"etcd":            own,
+		".":               own,
+	} {
 		if got := ownerOf(filepath.Join(root, name)); got != want {
 			t.Errorf("%s belongs to %+v, want %+v", name, got, want)
 		}

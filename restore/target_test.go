@@ -183,11 +183,13 @@ func TestPlacesForTheWAL(t *testing.T) {
 		walDir string
 		want   []string
 	}{
-		"elsewhere, missing with its parents": {nil, "disk/etcd/wal", []string{"data", "disk", "disk/etcd", "disk/etcd/wal", "disk/etcd/wal/" + wal}},
-		"elsewhere, empty":                    {[]string{"disk/wal/"}, "disk/wal", []string{"data", "disk", "disk/wal", "disk/wal/" + wal}},
-		"in the data directory":               {nil, "data/wal", []string{"data", "data/wal", "data/wal/" + wal}},
-		"where it is anyway":                  {nil, "data/member/wal", []string{"data", "data/member/wal", "data/member/wal/" + wal}},
-		"where it is anyway, with a slash":    {nil, "data/member/wal/", []string{"data", "data/member/wal", "data/member/wal/" + wal}},
+		"elsewhere, missing with its parents": {
+			nil, "disk/etcd/wal", []string{"data", "disk", "disk/etcd", "disk/etcd/wal", "disk/etcd/wal/" + wal},
+		},
+		"elsewhere, empty":                 {[]string{"disk/wal/"}, "disk/wal", []string{"data", "disk", "disk/wal", "disk/wal/" + wal}},
+		"in the data directory":            {nil, "data/wal", []string{"data", "data/wal", "data/wal/" + wal}},
+		"where it is anyway":               {nil, "data/member/wal", []string{"data", "data/member/wal", "data/member/wal/" + wal}},
+		"where it is anyway, with a slash": {nil, "data/member/wal/", []string{"data", "data/member/wal", "data/member/wal/" + wal}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
@@ -226,7 +228,9 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	if strings.Contains(left, "DEAD") {
 		t.Errorf("left over:\n%s", left)
 	}
-	for _, file := range []string{"data/.etcdha-restore-LIVING/member/snap/db", "disk/.etcdha-restore-LIVINGWAL/wal/0.wal", "disk/other/file"} {
+	for _, file := range []string{
+		"data/.etcdha-restore-LIVING/member/snap/db", "disk/.etcdha-restore-LIVINGWAL/wal/0.wal", "disk/other/file",
+	} {
 		if data, err := os.ReadFile(filepath.Join(root, file)); err != nil || !bytes.Equal(data, []byte("precious")) {
 			t.Errorf("%s: %q, %v", file, data, err)
 		}

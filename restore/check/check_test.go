@@ -40,9 +40,18 @@ func TestCompareRestored(t *testing.T) {
 		"not raised": {Cluster{Members: three, revision: 1010, keys: 500}, []string{"mismatch revision restore again, without --bump-revision"}},
 		"another cluster": {Cluster{Members: three, revision: 12, keys: 500},
 			[]string{"mismatch revision was not restored from the snapshot"}},
-		"a member is down":   {Cluster{Members: observed(t, "m1 leader\nm2\nm3 stopped"), revision: bump + 1000, keys: 500}, []string{"mismatch voters 2 of 3 healthy"}},
-		"only one member":    {Cluster{Members: observed(t, "m1 leader"), revision: bump + 1000, keys: 500}, []string{"not-comparable voters there were 3: m1, m2, m3"}},
-		"an inherited alarm": {Cluster{Members: observed(t, "m1 leader nospace\nm2\nm3"), revision: bump + 1000, keys: 500}, []string{"mismatch alarms NOSPACE"}},
+		"a member is down": {
+			Cluster{Members: observed(t, "m1 leader\nm2\nm3 stopped"), revision: bump + 1000, keys: 500},
+			[]string{"mismatch voters 2 of 3 healthy"},
+		},
+		"only one member": {
+			Cluster{Members: observed(t, "m1 leader"), revision: bump + 1000, keys: 500},
+			[]string{"not-comparable voters there were 3: m1, m2, m3"},
+		},
+		"an inherited alarm": {
+			Cluster{Members: observed(t, "m1 leader nospace\nm2\nm3"), revision: bump + 1000, keys: 500},
+			[]string{"mismatch alarms NOSPACE"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string

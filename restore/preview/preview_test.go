@@ -64,10 +64,15 @@ func inJSON(t *testing.T, object string) []byte {
 
 // webhook returns a configuration whose Service is in the namespace of the same name.
 func webhook(t *testing.T, name string, policy admissionv1.FailurePolicyType) []byte {
-	return inProtobuf(t, &admissionv1.ValidatingWebhookConfiguration{Webhooks: []admissionv1.ValidatingWebhook{{
-		ClientConfig: admissionv1.WebhookClientConfig{Service: &admissionv1.ServiceReference{Namespace: name, Name: "hook"}}, FailurePolicy: &policy,
-		Rules: []admissionv1.RuleWithOperations{{Rule: admissionv1.Rule{APIGroups: []string{"apps"}, Resources: []string{"deployments"}}}},
-	}}})
+	return inProtobuf(t, &admissionv1.ValidatingWebhookConfiguration{
+		Webhooks: []admissionv1.ValidatingWebhook{{
+			ClientConfig:  admissionv1.WebhookClientConfig{Service: &admissionv1.ServiceReference{Namespace: name, Name: "hook"}},
+			FailurePolicy: &policy,
+			Rules: []admissionv1.RuleWithOperations{
+				{Rule: admissionv1.Rule{APIGroups: []string{"apps"}, Resources: []string{"deployments"}}},
+			},
+		}},
+	})
 }
 
 // behind returns the EndpointSlice of the Service hook.
@@ -101,12 +106,14 @@ func TestPreview(t *testing.T) {
 		"endpointslices/policy/hook-a":            behind(t, "hook-1"),
 		"endpointslices/certs/hook-a":             behind(t, "hook-1"),
 		"apiextensions.k8s.io/customresourcedefinitions/rings.example.com": inJSON(t,
-			`{"apiVersion":"apiextensions.k8s.io/v1beta1","spec":{"conversion":{"strategy":"Webhook","webhookClientConfig":{"service":{"namespace":"rings","name":"convert"}}}}}`),
-		"apiregistration.k8s.io/apiservices/v1beta1.metrics.k8s.io": inJSON(t, `{"spec":{"group":"metrics.k8s.io","version":"v1beta1","service":{"namespace":"kube-system","name":"metrics"}}}`),
-		"apiregistration.k8s.io/apiservices/v1.apps":                inJSON(t, `{"spec":{"group":"apps","version":"v1"}}`),
-		"persistentvolumes/pv-1":                                    volume(t, "pv-1", "vol-1", "data", corev1.ReadWriteOnce),
-		"persistentvolumes/pv-2":                                    volume(t, "pv-2", "vol-2", "same", corev1.ReadWriteOnce),
-		"persistentvolumes/pv-3":                                    volume(t, "pv-3", "vol-3", "shared", corev1.ReadWriteMany),
+			`{"apiVersion":"apiextensions.k8s.io/v1beta1","spec":{"conversion":{"strategy":"Webhook",`+
+				`"webhookClientConfig":{"service":{"namespace":"rings","name":"convert"}}}}}`),
+		"apiregistration.k8s.io/apiservices/v1beta1.metrics.k8s.io": inJSON(t,
+			`{"spec":{"group":"metrics.k8s.io","version":"v1beta1","service":{"namespace":"kube-system","name":"metrics"}}}`),
+		"apiregistration.k8s.io/apiservices/v1.apps": inJSON(t, `{"spec":{"group":"apps","version":"v1"}}`),
+		"persistentvolumes/pv-1":                     volume(t, "pv-1", "vol-1", "data", corev1.ReadWriteOnce),
+		"persistentvolumes/pv-2":                     volume(t, "pv-2", "vol-2", "same", corev1.ReadWriteOnce),
+		"persistentvolumes/pv-3":                     volume(t, "pv-3", "vol-3", "shared", corev1.ReadWriteMany),
 	}
 	now := stored{
 		"minions/w1": encrypted, "minions/w3": encrypted, "namespaces/shop": encrypted, "namespaces/blog": encrypted,
@@ -125,7 +132,11 @@ func TestPreview(t *testing.T) {
 	}
 	deployments := objects.Type{Group: "apps", Resource: "deployments"}
 	gone := map[objects.ID]int{
-		core("nodes", ""): 1, core("namespaces", ""): 1, core("persistentvolumes", ""): 1, {Type: deployments, Namespace: "blog"}: 2, {Type: deployments, Namespace: "shop"}: 1,
+		core("nodes", ""):                      1,
+		core("namespaces", ""):                 1,
+		core("persistentvolumes", ""):          1,
+		{Type: deployments, Namespace: "blog"}: 2,
+		{Type: deployments, Namespace: "shop"}: 1,
 	}
 	if diff := cmp.Diff(gone, p.Gone); diff != "" {
 		t.Errorf("gone (-want +got):\n%s", diff)

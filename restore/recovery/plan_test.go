@@ -116,7 +116,11 @@ func TestSituations(t *testing.T) {
 			other := newHost(member(9), State{Cluster: 9}, []string{"damaged"})
 			v.Hosts = append(v.Hosts, other)
 		}, "two clusters (they have different members)"},
-		"a partition": {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
+		"a partition": {
+			"whole off, whole off",
+			func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} },
+			"m1 cannot reach m2",
+		},
 		"a partition from a member without a login": {"whole, whole, empty", func(v *View) {
 			url := member(2).PeerURLs[0]
 			v.Hosts, v.Unreachable = []*Host{v.Hosts[0], v.Hosts[2]}, []*Unreachable{{Addresses: addressesOf(member(2)), Err: errors.New("refused")}}
@@ -131,10 +135,14 @@ func TestSituations(t *testing.T) {
 		"an unavailable backup": {"empty", func(v *View) {
 			v.Backup.Unavailable = "503"
 		}, "is unavailable: 503: repeat the command; if the store keeps failing, add --rev 500"},
-		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys can decrypt it"},
-		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "apiserver\netcdha recover compare backup\n"},
-		"disks that were rolled back":         {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},
-		"a copy of the store without the log": {"empty, empty", func(v *View) { v.Hosts[0].Backup = new(*v.Backup); v.Backup.Log.Revision = 700 }, "--rev 700 --set-aside --name=m2"},
+		"a missing key":               {"empty", (*View).loseKey, "none of the provided keys can decrypt it"},
+		"a salvage needs no key":      {"whole off, empty, empty", (*View).loseKey, "apiserver\netcdha recover compare backup\n"},
+		"disks that were rolled back": {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},
+		"a copy of the store without the log": {
+			"empty, empty",
+			func(v *View) { v.Hosts[0].Backup = new(*v.Backup); v.Backup.Log.Revision = 700 },
+			"--rev 700 --set-aside --name=m2",
+		},
 		"damaged data from before a restore": {"whole damaged off", func(v *View) {
 			v.Backup.Cluster, v.Backup.Revision = 8,
 				1_000_000_700

@@ -30,7 +30,11 @@ var errNotApproved = errors.New("not approved")
 
 // recover runs a recovery that approves only its first plan.
 func (m *model) recover(ctx context.Context) (*View, error) {
-	r := &Recovery{Executor: m, Now: func() time.Time { return m.now }, Did: func(s *Step, _ time.Duration, _ string, _ error) { m.taken = append(m.taken, s.Label()) }}
+	r := &Recovery{
+		Executor: m,
+		Now:      func() time.Time { return m.now },
+		Did:      func(s *Step, _ time.Duration, _ string, _ error) { m.taken = append(m.taken, s.Label()) },
+	}
 	r.Sleep = func(_ context.Context, d time.Duration) error { m.now = m.now.Add(d); return nil }
 	r.Waiting = func(s *Step, _ time.Duration) {
 		if !m.frozen {
@@ -89,7 +93,8 @@ func (m *model) Run(_ context.Context, step *Step, on *Host, _ time.Duration) (s
 // Whatever the hosts have, no step can bootstrap a cluster or mix two, the newest data come back, and in the end everything serves.
 func TestEveryPlanIsSafe(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	disks := []string{"whole", "whole off", "whole damaged off", "behind", "behind off", "empty", "empty off", "founded", "founded off", "founded bare", "empty expired", "behind expired"}
+	disks := []string{"whole", "whole off", "whole damaged off", "behind", "behind off", "empty",
+		"empty off", "founded", "founded off", "founded bare", "empty expired", "behind expired"}
 	for range rounds.Of(300, 30) {
 		var hosts []string
 		for range 1 + random.IntN(5) {

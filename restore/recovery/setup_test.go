@@ -23,8 +23,10 @@ func TestPlanForNewHosts(t *testing.T) {
 	v.WithFiles, v.Hosts[0].MissingFiles = []string{"kubeadm"}, []string{"kubeadm"}
 
 	plan, err := v.plan()
-	want := "write the certificates m1 m2; restore the data m1; start etcd m1; write the manifests of kube-apiserver m1; join the cluster, and get its data m2; " +
-		"write the manifests of kube-apiserver m2; label and taint the node m1 m2; let kubelet renew its certificate m1 m2; take a backup m1; compare with the old backup m1"
+	want := "write the certificates m1 m2; restore the data m1; start etcd m1; " +
+		"write the manifests of kube-apiserver m1; join the cluster, and get its data m2; " +
+		"write the manifests of kube-apiserver m2; label and taint the node m1 m2; " +
+		"let kubelet renew its certificate m1 m2; take a backup m1; compare with the old backup m1"
 	if got := steps(plan, err); got != want {
 		t.Fatalf("got  %s\nwant %s", got, want)
 	}

@@ -23,7 +23,15 @@ func member(i int) dbfile.Member {
 func world(description string) *View {
 	hosts := strings.Split(description, ", ")
 	cluster := State{Cluster: 7, Revision: 500, UID: "ours", InstalledAt: installed}
-	b := &Backup{ID: "backup", Cluster: 7, Started: installed.AddDate(0, 1, 0), Revision: 500, Last: salvage.Position{Term: 2, Index: 500}, Opens: true, Log: Log{Revision: 500}}
+	b := &Backup{
+		ID:       "backup",
+		Cluster:  7,
+		Started:  installed.AddDate(0, 1, 0),
+		Revision: 500,
+		Last:     salvage.Position{Term: 2, Index: 500},
+		Opens:    true,
+		Log:      Log{Revision: 500},
+	}
 	for i := range hosts {
 		cluster.Members, b.Members = append(cluster.Members, member(i+1)), append(b.Members, member(i+1).Name)
 	}
@@ -44,14 +52,28 @@ func world(description string) *View {
 	return v
 }
 
-// newHost returns a host whose disk is whole, behind, empty or founded, which is a cluster of its own with the old ids. That is "bare" without
-// Kubernetes, and "used" with objects of people. More words are damaged, expired, and off: nothing starts its etcd.
+// newHost returns a host whose disk is whole, behind, empty or founded, which is a cluster of its own with the old ids. That is "bare"
+// without Kubernetes, and "used" with objects of people. More words are damaged, expired, and off: nothing starts its etcd.
 func newHost(m dbfile.Member, s State, words []string) *Host {
 	is := func(word string) bool { return slices.Contains(words, word) }
 	h := &Host{
-		Destination: m.Name, Name: m.Name, Addresses: addressesOf(m), Free: 1 << 40, EtcdCAs: []string{"ours"}, Hints: s.Members, Links: make(map[string]Link),
-		Kubeadm:   Kubeadm{Program: true, CA: true, Authorities: true},
-		Etcd:      Etcd{Service: "static-pod", Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, DataDir: "/var/lib/etcd", Enabled: !is("off"), Runs: !is("off")},
+		Destination: m.Name,
+		Name:        m.Name,
+		Addresses:   addressesOf(m),
+		Free:        1 << 40,
+		EtcdCAs:     []string{"ours"},
+		Hints:       s.Members,
+		Links:       make(map[string]Link),
+		Kubeadm:     Kubeadm{Program: true, CA: true, Authorities: true},
+		Etcd: Etcd{
+			Service:    "static-pod",
+			Name:       m.Name,
+			PeerURLs:   m.PeerURLs,
+			ClientURLs: m.ClientURLs,
+			DataDir:    "/var/lib/etcd",
+			Enabled:    !is("off"),
+			Runs:       !is("off"),
+		},
 		APIServer: APIServer{File: "kube-apiserver.yaml", Stacked: true, Servers: []string{"https://127.0.0.1:2379"}, Enabled: true, Runs: true},
 	}
 	if is("expired") {
@@ -96,7 +118,8 @@ func (v *View) loseKey() {
 // loseLogin makes a host unreachable. The others find its peer URL in a state.
 func (v *View) loseLogin(i int, state LinkState) {
 	lost := v.Hosts[i]
-	v.Hosts, v.Unreachable = slices.Delete(v.Hosts, i, i+1), append(v.Unreachable, &Unreachable{Addresses: lost.Addresses, Err: errors.New("no route")})
+	v.Hosts, v.Unreachable = slices.Delete(v.Hosts, i, i+1), append(v.Unreachable,
+		&Unreachable{Addresses: lost.Addresses, Err: errors.New("no route")})
 	v.Hosts[0].Links[lost.Etcd.PeerURLs[0]] = Link{State: state}
 }
 

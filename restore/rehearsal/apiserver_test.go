@@ -49,7 +49,9 @@ func serveAnswers(file string, flags []string) {
 func answers(pods, leases int) map[string]any {
 	list := func(n int) any { return map[string]any{"items": make([]struct{}, n)} }
 	resource := func(name string) any {
-		return map[string]any{"resources": []any{map[string]any{"name": name, "verbs": []string{"get", "list"}}, map[string]any{"name": name + "/status"}}}
+		return map[string]any{
+			"resources": []any{map[string]any{"name": name, "verbs": []string{"get", "list"}}, map[string]any{"name": name + "/status"}},
+		}
 	}
 	return map[string]any{
 		"/readyz": "ok", "/version": map[string]string{"gitVersion": "v1.36.0"},

@@ -63,7 +63,9 @@ func (m *member) segment(first, compact int64) *changelog.Segment {
 		if r.Sub == 0 {
 			s.Records = changelog.AppendRevision(s.Records, time.Unix(r.Main, 0), nil)
 		}
-		e := &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.Main, Version: r.Version}}
+		e := &mvccpb.Event{
+			Kv: &mvccpb.KeyValue{Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.Main, Version: r.Version},
+		}
 		if r.Tombstone {
 			e.Type = mvccpb.Event_DELETE
 		}
@@ -166,7 +168,8 @@ func TestOnlyTheLastHashesAreCompared(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Until, s.HashKV = time.Unix(0, 0).Add(time.Duration(i)*usualHashGap), &changelog.Hash{Hash: hash.Hash, Revision: revision, CompactRevision: revision - 1}
+		s.Until = time.Unix(0, 0).Add(time.Duration(i) * usualHashGap)
+		s.HashKV = &changelog.Hash{Hash: hash.Hash, Revision: revision, CompactRevision: revision - 1}
 		log, m.replica.target = append(log, s), s.Until
 	}
 	log[11].HashKV.Hash++

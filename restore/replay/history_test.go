@@ -35,7 +35,9 @@ func historyOf(t *testing.T, headers []changelog.Header) *History {
 	}
 
 	_, mergeErr := log.Merge(t.Context())
-	h, err := Of(t.Context(), catalog, &snapshot.Backup{Manifest: &snapshot.Manifest{Cluster: snapshot.ClusterRef{Lineage: "1-2"}, Revision: 1, Started: second(0)}})
+	h, err := Of(t.Context(), catalog, &snapshot.Backup{
+		Manifest: &snapshot.Manifest{Cluster: snapshot.ClusterRef{Lineage: "1-2"}, Revision: 1, Started: second(0)},
+	})
 	if err := errors.Join(mergeErr, err); err != nil {
 		t.Fatal(err)
 	}

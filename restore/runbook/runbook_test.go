@@ -21,15 +21,23 @@ var update = flag.Bool("update", false, "write the runbooks in testdata")
 
 func stacked() runbook.Cluster {
 	c := runbook.Cluster{
-		Name: "prod", DataDir: "/var/lib/etcd", ID: 0xcdf818194e3a8c32, Written: time.Date(2026, 11, 20, 23, 52, 11, 0, time.UTC), Version: "v1.0.0",
-		Etcd: runbook.StaticPod(), Kubernetes: true, Stacked: true,
+		Name:    "prod",
+		DataDir: "/var/lib/etcd",
+		ID:      0xcdf818194e3a8c32,
+		Written: time.Date(2026, 11, 20, 23, 52, 11, 0, time.UTC),
+		Version: "v1.0.0",
+		Etcd:    runbook.StaticPod(), Kubernetes: true, Stacked: true,
 		Certificate: "/etc/kubernetes/pki/etcd/healthcheck-client.crt",
 		APIServers:  []string{"cp1", "cp2", "cp3"},
 		Connection:  []string{"ETCDCTL_ENDPOINTS=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379"},
 		Store:       []string{"ETCDHA_STORE=s3://backups/etcd", "ETCDHA_CLUSTER=prod", "ETCDHA_IDENTITY=/root/age key"},
 		Backup: &runbook.Backup{
-			ID: "20261120T235211Z-r48213-9f3a", Lineage: "cdf818194e3a8c32-5e1f", Revision: 48213, Rehearsed: "20261119T235211Z-r41876-02be", RehearsedAt: time.Date(2026, 11, 20, 3, 0, 0, 0, time.UTC),
-			Recipients: []string{"SHA256:abc"}, Files: true,
+			ID:          "20261120T235211Z-r48213-9f3a",
+			Lineage:     "cdf818194e3a8c32-5e1f",
+			Revision:    48213,
+			Rehearsed:   "20261119T235211Z-r41876-02be",
+			RehearsedAt: time.Date(2026, 11, 20, 3, 0, 0, 0, time.UTC),
+			Recipients:  []string{"SHA256:abc"}, Files: true,
 		},
 	}
 	for _, name := range []string{"1", "2", "3"} {
@@ -51,7 +59,9 @@ func pair() runbook.Cluster {
 	c.Members = nil
 	for _, n := range []string{"1", "2"} {
 		c.Members = append(c.Members, membership.Listed{
-			Name: "m" + n, PeerURLs: []string{"https://[fd00::" + n + "]:2482", "https://[fd01::" + n + "]:2482"}, ClientURLs: []string{"http://[fd00::" + n + "]:2481"},
+			Name:       "m" + n,
+			PeerURLs:   []string{"https://[fd00::" + n + "]:2482", "https://[fd01::" + n + "]:2482"},
+			ClientURLs: []string{"http://[fd00::" + n + "]:2481"},
 		})
 	}
 	return c

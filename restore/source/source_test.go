@@ -119,7 +119,11 @@ func TestRecord(t *testing.T) {
 	stored := source.FromBackup(catalog, backup, time.Now)
 
 	for verdict, want := range map[snapshot.Verdict]error{snapshot.Match: nil, snapshot.Mismatch: fail.ErrVerification} {
-		report := snapshot.Report{Kind: snapshot.ReportVerification, Time: time.Now(), Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: verdict}}}
+		report := snapshot.Report{
+			Kind:   snapshot.ReportVerification,
+			Time:   time.Now(),
+			Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: verdict}},
+		}
 		for _, src := range []*source.Source{plain, stored} {
 			if err := src.Record(t.Context(), report); !errors.Is(err, want) {
 				t.Errorf("%s, %s: %v", src.Name, verdict, err)
