@@ -202,7 +202,8 @@ func TestProblemsAreListed(t *testing.T) {
 			if errors.Is(err, snapshot.ErrNewerFormat) && fail.Hint(err) != "it was written by a newer version: upgrade etcdha" {
 				t.Errorf("hint %q", fail.Hint(err))
 			}
-			if _, err := catalog.Resolve(t.Context(), "20260102", nil); !errors.Is(err, test.kind) || !strings.HasPrefix(err.Error(), "backup 20260102T000000Z-r8-beef: ") {
+			_, err = catalog.Resolve(t.Context(), "20260102", nil)
+			if !errors.Is(err, test.kind) || !strings.HasPrefix(err.Error(), "backup 20260102T000000Z-r8-beef: ") {
 				t.Errorf("resolved by its id: %v", err)
 			}
 		})

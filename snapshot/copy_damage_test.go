@@ -59,7 +59,8 @@ func TestDamagedDataNeverBecomesAnObject(t *testing.T) {
 func TestTargetChangesBytes(t *testing.T) {
 	c := newCopying(t)
 	data := func(key string) bool { return key == c.key("db.zst.age") }
-	if _, err := c.copy(t, changing(c.to, data, func(b []byte) []byte { return flipped(b, 7) })); !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "prune --apply") {
+	_, err := c.copy(t, changing(c.to, data, func(b []byte) []byte { return flipped(b, 7) }))
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "prune --apply") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 	c.wantNothingListed(t, "lied")

@@ -107,12 +107,14 @@ func TestACopyForOtherRecipients(t *testing.T) {
 	// Nobody gets a signature for what somebody else has signed.
 	o.SignKey = signKey(2)
 	withoutKeys.Identities = v.identities
-	if _, err := withoutKeys.CopyWith(t.Context(), v.backups[0], newMemory(), o); !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "--verify-key") {
+	_, err := withoutKeys.CopyWith(t.Context(), v.backups[0], newMemory(), o)
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "--verify-key") {
 		t.Errorf("signed by another key: %v", err)
 	}
 	same := newMemory()
 	must.Get(v.copyWith(t, same, snapshot.CopyOptions{Recipients: v.recipients}))
-	if got, want := same.objects[same.key(t, "db.zst.age")], content(t, v.store, keyOf(v.backups[0].Manifest, "db.zst.age")); !bytes.Equal(got, want) {
+	got, want := same.objects[same.key(t, "db.zst.age")], content(t, v.store, keyOf(v.backups[0].Manifest, "db.zst.age"))
+	if !bytes.Equal(got, want) {
 		t.Error("a copy for the same recipients was encrypted again")
 	}
 }
@@ -182,7 +184,8 @@ func TestAnEncryptedCopyThatIsInterrupted(t *testing.T) {
 	v, key, to := newVault(t, false), newAgeKey(t), newMemory()
 	o := snapshot.CopyOptions{Recipients: key.recipients}
 	ctx, opened := newCountdown(t, 2) // the manifest, which is not there, and the data
-	if _, err := v.catalog(v.store).CopyWith(ctx, v.backups[0], &faulty{Store: to, open: opened(to)}, o); !errors.Is(err, context.Canceled) || len(to.keys()) > 0 {
+	_, err := v.catalog(v.store).CopyWith(ctx, v.backups[0], &faulty{Store: to, open: opened(to)}, o)
+	if !errors.Is(err, context.Canceled) || len(to.keys()) > 0 {
 		t.Errorf("%v, left are %q", err, to.keys())
 	}
 	must.Get(v.copyWith(t, to, o))

@@ -54,7 +54,11 @@ func newKubernetes(t testing.TB) *etcd {
 
 // list adds a member to the database.
 func (e *etcd) list(id uint64, name string, learner bool) {
-	m := &membership.Member{ID: types.ID(id), RaftAttributes: membership.RaftAttributes{IsLearner: learner}, Attributes: membership.Attributes{Name: name}}
+	m := &membership.Member{
+		ID:             types.ID(id),
+		RaftAttributes: membership.RaftAttributes{IsLearner: learner},
+		Attributes:     membership.Attributes{Name: name},
+	}
 	schema.NewMembershipBackend(zap.NewNop(), e.Backend).MustSaveMemberToBackend(m)
 }
 

@@ -58,7 +58,12 @@ func TestResolveMoment(t *testing.T) {
 	store.commit(backup("20260101T000000Z", 100, 200), backup("20260101T001000Z", 150, 300), emergency, backup("20260101T010000Z", 500, 600))
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 
-	for revision, want := range map[int64]string{100: "20260101T000000Z", 200: "20260101T000000Z", 201: "20260101T001000Z", 600: "20260101T010000Z"} {
+	for revision, want := range map[int64]string{
+		100: "20260101T000000Z",
+		200: "20260101T000000Z",
+		201: "20260101T001000Z",
+		600: "20260101T010000Z",
+	} {
 		if b, err := c.ResolveRevision(t.Context(), revision, nil); err != nil || !strings.HasPrefix(b.ID, want) {
 			t.Errorf("revision %d: %+v, %v", revision, b, err)
 		}
@@ -83,7 +88,8 @@ func TestResolveMoment(t *testing.T) {
 			t.Errorf("minute %d: %+v, %v", minute, b, err)
 		}
 	}
-	if _, err := c.ResolveTime(t.Context(), start.Add(2*time.Hour), nil); !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "20260101T010000Z") {
+	_, err := c.ResolveTime(t.Context(), start.Add(2*time.Hour), nil)
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "20260101T010000Z") {
 		t.Errorf("after the last backup: %v, hint %q", err, fail.Hint(err))
 	}
 }

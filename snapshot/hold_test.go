@@ -177,7 +177,8 @@ func TestAHoldThatCannotBeKeptIsAnError(t *testing.T) {
 		!strings.HasPrefix(err.Error(), "cannot save a marker (such as a hold) for backup "+b.ID+": ") {
 		t.Errorf("hold that cannot be read back: %v", err)
 	}
-	if err := h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, io.LimitReader(bytes.NewReader([]byte{1}), 1)); err == nil || !strings.Contains(err.Error(), "random") {
+	err = h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, io.LimitReader(bytes.NewReader([]byte{1}), 1))
+	if err == nil || !strings.Contains(err.Error(), "random") {
 		t.Errorf("without random bytes: %v", err)
 	}
 

@@ -148,7 +148,10 @@ func TestASaveFromTheHostOnly(t *testing.T) {
 
 // A member without a leader logs nothing. Its HashKV then proves that the file is its own, or there is no copy.
 func TestWithoutALeaderTheHashProvesTheCopy(t *testing.T) {
-	for name, future := range map[string]error{"its own file": nil, "the file of a clone": errors.New("etcdserver: mvcc: required revision is a future revision")} {
+	for name, future := range map[string]error{
+		"its own file":        nil,
+		"the file of a clone": errors.New("etcdserver: mvcc: required revision is a future revision"),
+	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHostMember(t)
 			h.status.Leader, h.logged = 0, nil
@@ -237,7 +240,11 @@ func TestTheMemberOnThisHostIsPreferred(t *testing.T) {
 	follower.status.Leader = h.id()
 	h.members = append(h.members, follower.listed())
 	follower.members = h.members
-	for from, want := range map[snapshot.From]uint64{snapshot.FromAuto: h.id(), snapshot.FromHost: h.id(), snapshot.FromStream: follower.id()} {
+	for from, want := range map[snapshot.From]uint64{
+		snapshot.FromAuto:   h.id(),
+		snapshot.FromHost:   h.id(),
+		snapshot.FromStream: follower.id(),
+	} {
 		m, err := connect(t, follower, h.fakeMember).ChooseOnHost(t.Context(), h.host(from), false)
 		if err != nil || m.ID != want {
 			t.Errorf("from %s: member %v, error %v", from, m, err)
@@ -254,7 +261,8 @@ func TestNotCopiedFromHost(t *testing.T) {
 		logged bool // with auto
 	}{
 		{"no data directory", func(_ *hostMember, o *snapshot.Host) { o.DataDir += "-missing" }, "no such file or directory", true},
-		{"the data of another member", func(_ *hostMember, o *snapshot.Host) { writeWAL(o.DataDir+"-2", 9, clusterID); o.DataDir += "-2" }, "belongs to member 9 of cluster c1", true},
+		{"the data of another member", func(_ *hostMember, o *snapshot.Host) { writeWAL(o.DataDir+"-2", 9, clusterID); o.DataDir += "-2" },
+			"belongs to member 9 of cluster c1", true},
 		{"the data of a clone", func(h *hostMember, o *snapshot.Host) {
 			must.Do(os.CopyFS(o.DataDir+"-clone", os.DirFS(o.DataDir)))
 			o.DataDir += "-clone"
@@ -273,7 +281,8 @@ func TestNotCopiedFromHost(t *testing.T) {
 			log := slog.New(slog.NewTextHandler(&logged, nil))
 			connected := must.Get(snapshot.Connect(t.Context(), config(h.url, other.url), log))
 			defer connected.Close()
-			if _, err := connected.ChooseOnHost(t.Context(), only, false); err == nil || !strings.Contains(err.Error()+logged.String(), test.reason) {
+			_, err := connected.ChooseOnHost(t.Context(), only, false)
+			if err == nil || !strings.Contains(err.Error()+logged.String(), test.reason) {
 				t.Errorf("from the host only: %v", err)
 			}
 			for range 3 {

@@ -66,10 +66,12 @@ func TestConclude(t *testing.T) {
 	faulty := storagetest.NewFaulty(store)
 	c.Store = faulty
 	faulty.On(storagetest.Put, 0, storagetest.Fail(errors.New("the store is full")))
-	if err := c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: failed}); !errors.Is(err, fail.ErrVerification) {
+	if err := c.Conclude(t.Context(), b,
+		snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: failed}); !errors.Is(err, fail.ErrVerification) {
 		t.Errorf("failed: %v", err)
 	}
-	if err := c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: passed}); err == nil || errors.Is(err, fail.ErrVerification) {
+	err := c.Conclude(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: start, Checks: passed})
+	if err == nil || errors.Is(err, fail.ErrVerification) {
 		t.Errorf("passed: %v", err)
 	}
 }

@@ -68,7 +68,8 @@ func TestLeftoversAreSweptADayLater(t *testing.T) {
 
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	p := plan(t, c)
-	if got, want := names(p.Leftovers), []string{given, dead, part, ofAJob}; !slices.Equal(got, want) || !store.before.Equal(today.Add(-24*time.Hour)) {
+	got, want := names(p.Leftovers), []string{given, dead, part, ofAJob}
+	if !slices.Equal(got, want) || !store.before.Equal(today.Add(-24*time.Hour)) {
 		t.Errorf("leftovers %q before %s, want %q", got, store.before, want)
 	}
 	for _, l := range p.Leftovers {

@@ -110,7 +110,8 @@ func TestOnlyTheHistoryIsRead(t *testing.T) {
 	another.Revision++
 	swapped := *b
 	swapped.Manifest = &another
-	if _, err := c.OpenHistory(t.Context(), &swapped, t.TempDir()); !errors.Is(err, snapshot.ErrWhole) || !errors.Is(err, fail.ErrVerification) {
+	_, err := c.OpenHistory(t.Context(), &swapped, t.TempDir())
+	if !errors.Is(err, snapshot.ErrWhole) || !errors.Is(err, fail.ErrVerification) {
 		t.Errorf("the db of another backup: %v", err)
 	}
 	store.damaged = true
@@ -119,7 +120,8 @@ func TestOnlyTheHistoryIsRead(t *testing.T) {
 	}
 	store.damaged = false
 	c.Identities = newAgeKey(t).identities
-	if _, err := c.OpenHistory(t.Context(), b, t.TempDir()); err != snapshot.ErrWhole { //nolint:errorlint // without a cause: the next step names it
+	//nolint:errorlint // without a cause: the next step names it
+	if _, err := c.OpenHistory(t.Context(), b, t.TempDir()); err != snapshot.ErrWhole {
 		t.Errorf("with another identity: %v", err)
 	}
 	c.Identities = lockedIdentity(t)
@@ -142,7 +144,8 @@ func TestPartsOfASmallBackup(t *testing.T) {
 	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
 	b := s.mustSave().Stores[0].Backup
 	store := newRanged(s.catalog.Store)
-	if _, err := (&snapshot.Catalog{Store: store, Cluster: "prod"}).OpenHistory(t.Context(), b, t.TempDir()); !errors.Is(err, snapshot.ErrWhole) || store.read > 0 {
+	_, err := (&snapshot.Catalog{Store: store, Cluster: "prod"}).OpenHistory(t.Context(), b, t.TempDir())
+	if !errors.Is(err, snapshot.ErrWhole) || store.read > 0 {
 		t.Errorf("%v, and %d bytes were read", err, store.read)
 	}
 }

@@ -21,7 +21,8 @@ import (
 func upTo(rung string, verdict snapshot.Verdict) snapshot.Checks {
 	checks := snapshot.Checks{{Name: snapshot.RungStored, Verdict: snapshot.Match}}
 	if rung != snapshot.RungStored {
-		checks = append(checks, snapshot.Check{Name: snapshot.RungDigest, Verdict: snapshot.Match}, snapshot.Check{Name: rung, Verdict: snapshot.Match})
+		checks = append(checks, snapshot.Check{Name: snapshot.RungDigest, Verdict: snapshot.Match},
+			snapshot.Check{Name: rung, Verdict: snapshot.Match})
 	}
 	checks[len(checks)-1].Verdict = verdict
 	return checks

@@ -143,8 +143,8 @@ func TestPruneRemovesWhatThePlanSays(t *testing.T) {
 func TestPlanHasOneLineage(t *testing.T) {
 	store := january()
 	old, future, survivor := "c1-00000000", "c1-ffffffff", "c1-eeeeeeee"
-	store.commitWhole(inLineage(old, "20251201T000000Z", 1, 1), inLineage(old, "20251202T000000Z", 1, 2), inLineage(old, "20251203T000000Z", 1, 3),
-		inLineage(future, "20270101T000000Z", 1, 1), inLineage(future, "20270102T000000Z", 1, 1))
+	store.commitWhole(inLineage(old, "20251201T000000Z", 1, 1), inLineage(old, "20251202T000000Z", 1, 2),
+		inLineage(old, "20251203T000000Z", 1, 3), inLineage(future, "20270101T000000Z", 1, 1), inLineage(future, "20270102T000000Z", 1, 1))
 	emergency := inLineage(survivor, "20260105T000000Z", 1, 1)
 	emergency.Kind = snapshot.KindEmergency
 	store.commitWhole(emergency)
@@ -207,7 +207,11 @@ func TestUnreadableLineageIsAnError(t *testing.T) {
 	}
 
 	c.Lineage = ""
-	for name, id := range map[string]string{"an older one": "20251231T000000Z-r8-beef", "one dated in the future": "20270101T000000Z-r8-beef", "no id": "notes"} {
+	for name, id := range map[string]string{
+		"an older one":            "20251231T000000Z-r8-beef",
+		"one dated in the future": "20270101T000000Z-r8-beef",
+		"no id":                   "notes",
+	} {
 		store := january()
 		store.objects["prod/c1-bbbbbbbb/snapshots/"+id+"/manifest.json"] = nil
 		c.Store = store

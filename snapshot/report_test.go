@@ -20,7 +20,10 @@ import (
 )
 
 var (
-	passed = snapshot.Checks{{Name: "digest", Verdict: snapshot.Match, Detail: "equal", Seconds: 1.5}, {Name: snapshot.RungStructure, Verdict: snapshot.Match}}
+	passed = snapshot.Checks{
+		{Name: "digest", Verdict: snapshot.Match, Detail: "equal", Seconds: 1.5},
+		{Name: snapshot.RungStructure, Verdict: snapshot.Match},
+	}
 	failed = snapshot.Checks{{Name: "digest", Verdict: snapshot.Mismatch, Detail: "not equal"}}
 )
 
@@ -161,7 +164,11 @@ func TestAReportThatCannotBeKeptIsAnError(t *testing.T) {
 
 // An unreadable report is not skipped, because the one before it may have another result.
 func TestAnUnreadableReportIsAnError(t *testing.T) {
-	for name, data := range map[string][]byte{"no sum": []byte(`{"format":1,"passed":true}`), "no JSON": sumAdded("["), "of another backup": sumAdded(`{"format":1,"backup":"20260101T000000Z-r8-beef","passed":true`)} {
+	for name, data := range map[string][]byte{
+		"no sum":            []byte(`{"format":1,"passed":true}`),
+		"no JSON":           sumAdded("["),
+		"of another backup": sumAdded(`{"format":1,"backup":"20260101T000000Z-r8-beef","passed":true`),
+	} {
 		t.Run(name, func(t *testing.T) {
 			store, c, b := reported(t)
 			must.Do(c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: passed}))

@@ -62,7 +62,9 @@ func TestResolveReadsFewManifests(t *testing.T) {
 	store := hourly(500)
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	oldest := today.Add(-499 * time.Hour)
-	for _, ref := range []string{snapshot.Latest, oldest.Format(idTime) + "-r8-beef", oldest.Format(idTime), "@" + oldest.Add(time.Minute).Format(time.RFC3339)} {
+	for _, ref := range []string{
+		snapshot.Latest, oldest.Format(idTime) + "-r8-beef", oldest.Format(idTime), "@" + oldest.Add(time.Minute).Format(time.RFC3339),
+	} {
 		store.requests.Store(0)
 		if _, err := c.Resolve(t.Context(), ref, nil); err != nil || store.requests.Load() != 2 {
 			t.Errorf("%s: %d requests, want a listing and a manifest; error %v", ref, store.requests.Load(), err)
@@ -114,12 +116,14 @@ func TestStoreFailureDoesNotStartANewLineage(t *testing.T) {
 	for backups, passes := range map[int]bool{1: false, 3: true} {
 		store := hourly(backups)
 		s := newSaving(t, newSource(t, newKubernetes(t)), "store")
-		s.options.Catalogs = []*snapshot.Catalog{{Cluster: "prod", Store: &faulty{Store: store, open: func(ctx context.Context, key string) (io.ReadCloser, error) {
-			if strings.Contains(key, today.Format(idTime)+"-r8-beef") {
-				return nil, storage.ErrUnavailable
-			}
-			return store.Open(ctx, key)
-		}}}}
+		s.options.Catalogs = []*snapshot.Catalog{
+			{Cluster: "prod", Store: &faulty{Store: store, open: func(ctx context.Context, key string) (io.ReadCloser, error) {
+				if strings.Contains(key, today.Format(idTime)+"-r8-beef") {
+					return nil, storage.ErrUnavailable
+				}
+				return store.Open(ctx, key)
+			}}},
+		}
 		saved, err := s.save()
 		if (err == nil) != passes {
 			t.Fatalf("beside %d backups: got the error %v, want success: %t", backups, err, passes)

@@ -143,7 +143,8 @@ func TestBlobsOfAnySize(t *testing.T) {
 		for rest := stream; len(rest) > 0; {
 			n := min(len(rest), 1+random.IntN(1<<(1+random.IntN(17))))
 			header := &pb.ResponseHeader{ClusterId: clusterID, Revision: random.Int64()}
-			if err := s.Send(&pb.SnapshotResponse{Header: header, Blob: rest[:n], RemainingBytes: uint64(len(rest) - n), Version: "3.6.0"}); err != nil {
+			err := s.Send(&pb.SnapshotResponse{Header: header, Blob: rest[:n], RemainingBytes: uint64(len(rest) - n), Version: "3.6.0"})
+			if err != nil {
 				return err
 			}
 			rest = rest[n:]

@@ -66,7 +66,8 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 		"an age identity": []byte("AGE-SECRET-KEY-1" + strings.ToUpper(secret)),
 	}
 
-	sign, verify := map[string][]byte{"the public one": pemOf("PUBLIC KEY", pkix)}, map[string][]byte{"the private one": pemOf("PRIVATE KEY", pkcs8)}
+	sign := map[string][]byte{"the public one": pemOf("PUBLIC KEY", pkix)}
+	verify := map[string][]byte{"the private one": pemOf("PRIVATE KEY", pkcs8)}
 	for name, data := range both {
 		sign[name], verify[name] = data, data
 	}
@@ -80,7 +81,8 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 		wantNoKey(t, "verify with "+name, len(key), data, err)
 	}
 
-	if _, err := snapshot.ReadSignKey(filepath.Join(t.TempDir(), "absent")); !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), "read key: ") {
+	_, err := snapshot.ReadSignKey(filepath.Join(t.TempDir(), "absent"))
+	if !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), "read key: ") {
 		t.Errorf("absent: %v", err)
 	}
 }

@@ -136,7 +136,8 @@ func TestLatestAfterALoss(t *testing.T) {
 	if err != nil || b.ID != idOf("20260102") {
 		t.Fatalf("%v, error %v", b, err)
 	}
-	if text := log.String(); !strings.Contains(text, "suspicious=3 newest="+idOf("20260105")) || !strings.Contains(text, "etcdha snapshot accept") {
+	text := log.String()
+	if !strings.Contains(text, "suspicious=3 newest="+idOf("20260105")) || !strings.Contains(text, "etcdha snapshot accept") {
 		t.Errorf("log: %s", text)
 	}
 

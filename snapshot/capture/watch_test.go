@@ -18,14 +18,19 @@ import (
 func newReceiver() *receiver {
 	from := start{after: 9}
 	c := &capture{Options: Options{Now: time.Now}}
-	return &receiver{session: &session{capture: c, member: &member{name: "m1", cluster: 1}, start: from, buffer: newBuffer(from)}, revision: 10}
+	return &receiver{
+		session:  &session{capture: c, member: &member{name: "m1", cluster: 1}, start: from, buffer: newBuffer(from)},
+		revision: 10,
+	}
 }
 
 // puts returns a response with a put of size bytes for each revision.
 func puts(size int, revisions ...int64) *pb.WatchResponse {
 	r := &pb.WatchResponse{Header: &pb.ResponseHeader{ClusterId: 1}}
 	for _, revision := range revisions {
-		r.Events = append(r.Events, &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, size), CreateRevision: 1, ModRevision: revision, Version: 1}})
+		r.Events = append(r.Events, &mvccpb.Event{
+			Kv: &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, size), CreateRevision: 1, ModRevision: revision, Version: 1},
+		})
 	}
 	return r
 }

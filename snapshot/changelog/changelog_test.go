@@ -41,7 +41,13 @@ func newWritten(t testing.TB) *written {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &written{Log: &Log{Store: store, Cluster: "c", Lineage: "1-2"}, t: t, dir: dir, revision: 1, sealing: seal.Options{Compression: seal.None}}
+	return &written{
+		Log:      &Log{Store: store, Cluster: "c", Lineage: "1-2"},
+		t:        t,
+		dir:      dir,
+		revision: 1,
+		sealing:  seal.Options{Compression: seal.None},
+	}
 }
 
 func second(n int64) time.Time { return time.Unix(1_800_000_000+n, 0).UTC() }
@@ -51,9 +57,19 @@ func (w *written) next(revisions int) *Segment {
 	s := &Segment{Header: Header{First: w.revision + 1, Last: w.revision + int64(revisions), Since: second(w.revision + 1)}}
 	s.Until = second(s.Last)
 	for revision := s.First; revision <= s.Last; revision++ {
-		put := &mvccpb.KeyValue{Key: []byte("put"), Value: fmt.Append(nil, revision), CreateRevision: 2, ModRevision: revision, Version: revision - 1, Lease: 7}
+		put := &mvccpb.KeyValue{
+			Key:            []byte("put"),
+			Value:          fmt.Append(nil, revision),
+			CreateRevision: 2,
+			ModRevision:    revision,
+			Version:        revision - 1,
+			Lease:          7,
+		}
 		events, _ := AppendEvent(nil, &mvccpb.Event{Kv: put})
-		events, _ = AppendEvent(events, &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("gone"), ModRevision: revision}})
+		events, _ = AppendEvent(events, &mvccpb.Event{
+			Type: mvccpb.Event_DELETE,
+			Kv:   &mvccpb.KeyValue{Key: []byte("gone"), ModRevision: revision},
+		})
 		s.Records = AppendRevision(s.Records, second(revision), events)
 	}
 	return s

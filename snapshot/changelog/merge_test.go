@@ -43,7 +43,8 @@ func TestMergeChangesNoSegment(t *testing.T) {
 	}
 
 	files := w.files()
-	if len(files) != 2+keptSingle || filepath.Base(files[1]) != "000000000065-000000000128-r130-r257-20270115T080210.000Z-20270115T080417.000Z" {
+	if len(files) != 2+keptSingle ||
+		filepath.Base(files[1]) != "000000000065-000000000128-r130-r257-20270115T080210.000Z-20270115T080417.000Z" {
 		t.Errorf("files: %v", files)
 	}
 	w.hasAll()
@@ -112,7 +113,9 @@ func TestMergeThroughEveryFault(t *testing.T) {
 	for nth := 1; try(storagetest.Any, nth, storagetest.Fail(errDisk)) >= nth; {
 		nth++
 	}
-	for _, fault := range []storagetest.Fault{storagetest.Lie(), storagetest.Flip(700), storagetest.Truncate(700), storagetest.FailLate(errDisk)} {
+	for _, fault := range []storagetest.Fault{
+		storagetest.Lie(), storagetest.Flip(700), storagetest.Truncate(700), storagetest.FailLate(errDisk),
+	} {
 		try(storagetest.Put, 1, fault)
 	}
 }

@@ -44,7 +44,8 @@ func TestContentOfFurnishedCluster(t *testing.T) {
 		Members: []dbfile.Member{
 			{ID: 0x1000, Name: "control-plane-0", PeerURLs: peers("https://192.0.2.10:2380"), ClientURLs: peers("https://192.0.2.10:2379")},
 			{ID: 0x1001, Name: "control-plane-1", PeerURLs: peers("https://192.0.2.11:2380"), ClientURLs: peers("https://192.0.2.11:2379")},
-			{ID: 0x1002, Name: "control-plane-2", PeerURLs: peers("https://192.0.2.12:2380"), ClientURLs: peers("https://192.0.2.12:2379"), IsLearner: true},
+			{ID: 0x1002, Name: "control-plane-2", PeerURLs: peers("https://192.0.2.12:2380"),
+				ClientURLs: peers("https://192.0.2.12:2379"), IsLearner: true},
 		},
 		Removed: 1,
 		Leases:  2,

@@ -81,7 +81,11 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 
 		{"child twice", func(m places) int { copy(m.branch.child(0), m.branch.child(1)[:8]); return m.leaf.id },
 			"too large for this page's key range"},
-		{"child that is an ancestor", func(m places) int { put64(m.branch.child(1), m.branch.id); return m.branch.id }, "referenced more than once"},
+		{
+			"child that is an ancestor",
+			func(m places) int { put64(m.branch.child(1), m.branch.id); return m.branch.id },
+			"referenced more than once",
+		},
 		{"child that is the root", func(m places) int { put64(m.branch.child(1), m.root.id); return m.root.id }, "referenced more than once"},
 		{"child behind the end", func(m places) int { put64(m.branch.child(1), m.pages()); return m.branch.id }, "valid pages: 2 to"},
 		{"child that is a meta page", func(m places) int { put64(m.branch.child(1), 1); return m.branch.id }, "page number 1"},
@@ -138,7 +142,11 @@ func TestDamagedRecordsAreNamedAndLocated(t *testing.T) {
 		damage func(places) (page int)
 		want   string
 	}{
-		{"separator in a revision key", func(m places) int { m.leaf.key(m.leaf.count() - 1)[8] = '-'; return m.leaf.id }, "is not a revision key"},
+		{
+			"separator in a revision key",
+			func(m places) int { m.leaf.key(m.leaf.count() - 1)[8] = '-'; return m.leaf.id },
+			"is not a revision key",
+		},
 		{"negative sub revision", func(m places) int { m.leaf.key(m.leaf.count() - 1)[9] = 0x80; return m.leaf.id }, "is not a revision key"},
 		{"last revision key", func(m places) int { m.last.key(m.last.count() - 1)[8] = '-'; return m.last.id }, "is not a revision key"},
 		{"protobuf tag", func(m places) int { m.leaf.value(0)[0] = 0x7a; return m.leaf.id }, "is not a valid key-value pair: "},

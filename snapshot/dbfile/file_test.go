@@ -28,7 +28,11 @@ func TestOpenRefusesOtherFileTypes(t *testing.T) {
 		{"text", long(""), "text, not an etcd db"},
 		{"a word", []byte("Forbidden\n"), "text, not an etcd db"},
 		{"a proxy's answer", long("\n<!DOCTYPE html>"), "an HTML page, not an etcd db"},
-		{"an S3 server's answer", []byte(`<?xml version="1.0" encoding="UTF-8"?><Error><Code>NoSuchKey</Code></Error>`), "an XML document, not an etcd db"},
+		{
+			"an S3 server's answer",
+			[]byte(`<?xml version="1.0" encoding="UTF-8"?><Error><Code>NoSuchKey</Code></Error>`),
+			"an XML document, not an etcd db",
+		},
 		{"text of Windows", []byte("\xff\xfes\x00n\x00a\x00p\x00"), "text, not an etcd db"},
 		{"the datastore of k3s without etcd", long("SQLite format 3\x00\x10\x00"), "an SQLite database, not an etcd db"},
 		{"an archive", long("PK\x03\x04\x14\x00"), "application/zip, not an etcd db"},

@@ -116,16 +116,17 @@ func TestUnpackReadsFormatsOfOtherTools(t *testing.T) {
 	db, k := newDB(t), newKeys(t)
 	notes := named{"backup/notes.txt", []byte("taken before the upgrade")}
 	for name, file := range map[string][]byte{
-		"k3s and RKE2, compressed":       zipped(named{"etcd-snapshot-server-1-1744272483", db}),
-		"Gardener, gzip":                 gzipped(db),
-		"Gardener, zlib":                 through(db, func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) }),
-		"talos-backup, zstd":             zstded(db),
-		"talos-backup, age":              k.encrypted(db),
-		"talos-backup, zstd in age":      k.encrypted(zstded(db)),
-		"tar":                            tarred(named{"s.db", db}),
-		"tar.gz, beside others":          gzipped(tarred(notes, named{"backup/s.db", db}, named{"backup/pki/ca.crt", []byte("-----BEGIN")})),
-		"zip, beside others":             zipped(notes, named{"__MACOSX/._s.db", []byte("\x00\x05\x16\x07")}, named{"s.db", db}),
-		"tar in zstd in age, as text":    through(k.encrypted(zstded(tarred(named{"s.db", db}))), func(w io.Writer) io.WriteCloser { return armor.NewWriter(w) }),
+		"k3s and RKE2, compressed":  zipped(named{"etcd-snapshot-server-1-1744272483", db}),
+		"Gardener, gzip":            gzipped(db),
+		"Gardener, zlib":            through(db, func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) }),
+		"talos-backup, zstd":        zstded(db),
+		"talos-backup, age":         k.encrypted(db),
+		"talos-backup, zstd in age": k.encrypted(zstded(db)),
+		"tar":                       tarred(named{"s.db", db}),
+		"tar.gz, beside others":     gzipped(tarred(notes, named{"backup/s.db", db}, named{"backup/pki/ca.crt", []byte("-----BEGIN")})),
+		"zip, beside others":        zipped(notes, named{"__MACOSX/._s.db", []byte("\x00\x05\x16\x07")}, named{"s.db", db}),
+		"tar in zstd in age, as text": through(k.encrypted(zstded(tarred(named{"s.db", db}))),
+			func(w io.Writer) io.WriteCloser { return armor.NewWriter(w) }),
 		"gzip in two parts, as from cat": append(gzipped(db[:1000]), gzipped(db[1000:])...),
 		"a running member's db":          gzipped(append(bytes.Clone(db[:len(db)-32]), make([]byte, 16<<20)...)),
 	} {
@@ -210,7 +211,9 @@ func TestWhatCannotBeUnpacked(t *testing.T) {
 			"exceeds the 1 MiB declared in its db header", ""},
 		"a db too large": {gzipped(saysPages(db, 1<<25)), nil, fail.ErrVerification,
 			"the db is too large to unpack: 128 GiB (limit: 64 GiB)", "unpack the file with the tool"},
-		"packed many times":   {gzipped(gzipped(gzipped(gzipped(gzipped(db))))), nil, fail.ErrVerification, "application/x-gzip, not an etcd db", ""},
+		"packed many times": {
+			gzipped(gzipped(gzipped(gzipped(gzipped(db))))), nil, fail.ErrVerification, "application/x-gzip, not an etcd db", "",
+		},
 		"no identity":         {k.encrypted(db), nil, seal.ErrNoIdentity, "unpack age: ", "--identity FILE"},
 		"another identity":    {k.encrypted(db), newKeys(t).ids, seal.ErrNoIdentity, "unpack age: ", "--identity FILE"},
 		"a zip with password": {locked, nil, zip.ErrAlgorithm, "s.db is encrypted: ", "unpack the file with the tool that packed it"},
@@ -255,7 +258,12 @@ func TestOtherErrorsAreNotDamage(t *testing.T) {
 func TestMemoryOfUnpackingIsBounded(t *testing.T) {
 	db := newDB(t)
 	db = append(db[:len(db)-32], make([]byte, 60<<20)...)
-	for name, file := range map[string][]byte{"zip": zipped(named{"s.db", db}), "gzip": gzipped(db), "zstd": zstded(db), "tar.gz": gzipped(tarred(named{"s.db", db}))} {
+	for name, file := range map[string][]byte{
+		"zip":    zipped(named{"s.db", db}),
+		"gzip":   gzipped(db),
+		"zstd":   zstded(db),
+		"tar.gz": gzipped(tarred(named{"s.db", db})),
+	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		must.Do(foreign.Unpack(t.Context(), bytes.NewReader(file), int64(len(file)), nil, io.Discard))

@@ -97,10 +97,17 @@ func marked(m metav1.ObjectMeta) metav1.ObjectMeta {
 
 func deployment(m metav1.ObjectMeta) *appsv1.Deployment {
 	labels := map[string]string{"app": "web"}
-	return &appsv1.Deployment{ObjectMeta: m, Status: appsv1.DeploymentStatus{Replicas: 3}, Spec: appsv1.DeploymentSpec{
-		Selector: &metav1.LabelSelector{MatchLabels: labels},
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}}},
-	}}
+	return &appsv1.Deployment{
+		ObjectMeta: m,
+		Status:     appsv1.DeploymentStatus{Replicas: 3},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}},
+			},
+		},
+	}
 }
 
 const definition = `{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomResourceDefinition","metadata":{"name":"orders.example.com"},"spec":{
@@ -110,10 +117,14 @@ const definition = `{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomR
 // A namespace is deleted, and found again as it was before, in the order in which it can be applied.
 func TestDeletedNamespace(t *testing.T) {
 	s := newStore(t)
-	s.put("example.com/orders/shop/first", `{"apiVersion":"example.com/v1","kind":"Order","metadata":{"name":"first","namespace":"shop","uid":"1"},"spec":{"total":9007199254740993}}`)
+	s.put("example.com/orders/shop/first",
+		`{"apiVersion":"example.com/v1","kind":"Order","metadata":{"name":"first",`+
+			`"namespace":"shop","uid":"1"},"spec":{"total":9007199254740993}}`)
 	s.put("deployments/shop/web", deployment(meta("web")))
 	pod := &corev1.Pod{ObjectMeta: meta("web-1")}
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(&appsv1.ReplicaSet{ObjectMeta: meta("web-1")}, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
+	pod.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(&appsv1.ReplicaSet{ObjectMeta: meta("web-1")}, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")),
+	}
 	s.put("pods/shop/web-1", pod)
 	s.put("serviceaccounts/shop/web", &corev1.ServiceAccount{ObjectMeta: meta("web")})
 	s.put("apiextensions.k8s.io/customresourcedefinitions/orders.example.com", definition)
@@ -124,7 +135,9 @@ func TestDeletedNamespace(t *testing.T) {
 	began := s.put("namespaces/shop", &corev1.Namespace{ObjectMeta: marked(metav1.ObjectMeta{Name: "shop"})})
 	s.put("deployments/shop/web", deployment(marked(meta("web"))))
 	terminating, _ := s.extract("", "shop", kubernetes.ExtractOptions{})
-	for _, key := range []string{"deployments/shop/web", "pods/shop/web-1", "serviceaccounts/shop/web", "example.com/orders/shop/first", "namespaces/shop"} {
+	for _, key := range []string{
+		"deployments/shop/web", "pods/shop/web-1", "serviceaccounts/shop/web", "example.com/orders/shop/first", "namespaces/shop",
+	} {
 		s.delete(key)
 	}
 	if manifests, result := s.extract("", "shop", kubernetes.ExtractOptions{}); len(manifests) > 0 || result.Deletion != began {
@@ -158,7 +171,8 @@ func TestDeletedNamespace(t *testing.T) {
 	if manifests, _ := s.extract("pod/web-1", "shop", kubernetes.ExtractOptions{Revision: last, MadeAnew: true}); len(manifests) != 1 {
 		t.Errorf("a named pod: %q", manifests)
 	}
-	if manifests, _ := s.extract("pod/web-1", "shop", kubernetes.ExtractOptions{Revision: last, Raw: true}); len(manifests) != 1 || !strings.Contains(manifests[0], "uid: \"1234\"") {
+	if manifests, _ := s.extract("pod/web-1", "shop", kubernetes.ExtractOptions{Revision: last, Raw: true}); len(manifests) != 1 ||
+		!strings.Contains(manifests[0], "uid: \"1234\"") {
 		t.Errorf("a raw pod: %q", manifests)
 	}
 	definitions, result := s.extract("", "", kubernetes.ExtractOptions{Revision: last})
@@ -189,9 +203,16 @@ func TestClaimsAreExtractedBeforeStatefulSets(t *testing.T) {
 // Addresses and ports that another Service may have by now are left to the server.
 func TestAddresses(t *testing.T) {
 	s := newStore(t)
-	spec := corev1.ServiceSpec{ClusterIP: "10.96.0.7", ClusterIPs: []string{"10.96.0.7"}, Ports: []corev1.ServicePort{{Port: 80, NodePort: 30080}}}
+	spec := corev1.ServiceSpec{
+		ClusterIP:  "10.96.0.7",
+		ClusterIPs: []string{"10.96.0.7"},
+		Ports:      []corev1.ServicePort{{Port: 80, NodePort: 30080}},
+	}
 	s.put("services/specs/shop/web", &corev1.Service{ObjectMeta: meta("web"), Spec: spec})
-	s.put("services/specs/shop/db", &corev1.Service{ObjectMeta: meta("db"), Spec: corev1.ServiceSpec{ClusterIP: "None", ClusterIPs: []string{"None"}}})
+	s.put("services/specs/shop/db", &corev1.Service{
+		ObjectMeta: meta("db"),
+		Spec:       corev1.ServiceSpec{ClusterIP: "None", ClusterIPs: []string{"None"}},
+	})
 	for _, keep := range []bool{false, true} {
 		manifests, _ := s.extract("svc", "shop", kubernetes.ExtractOptions{KeepAddresses: keep})
 		all := strings.Join(manifests, "")
@@ -306,7 +327,8 @@ func TestEncryptedAtRest(t *testing.T) {
 	for _, provider := range []string{"aescbc", "aesgcm", "secretbox"} {
 		key := "secrets/shop/" + provider
 		s.put(key, seal(t, provider, key, plain))
-		if manifests, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{Decrypter: decrypter}); len(manifests) != 1 || !strings.Contains(manifests[0], "c2VjcmV0") {
+		if manifests, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{Decrypter: decrypter}); len(manifests) != 1 ||
+			!strings.Contains(manifests[0], "c2VjcmV0") {
 			t.Errorf("%s: %+v", provider, result)
 		}
 
@@ -324,7 +346,8 @@ func TestEncryptedAtRest(t *testing.T) {
 	}
 
 	s.put("secrets/shop/kms", "k8s:enc:kms:v2:vault:xyz")
-	if _, result := s.extract("secret/kms", "", kubernetes.ExtractOptions{Decrypter: decrypter}); result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), `KMS plugin "vault"`) {
+	_, result := s.extract("secret/kms", "", kubernetes.ExtractOptions{Decrypter: decrypter})
+	if result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), `KMS plugin "vault"`) {
 		t.Errorf("KMS: %+v", result)
 	}
 }

@@ -21,7 +21,10 @@ import (
 func (s *store) renew(at time.Time) {
 	s.t.Helper()
 	renewed := metav1.NewMicroTime(at)
-	s.put("leases/kube-node-lease/a", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: coordinationv1.LeaseSpec{RenewTime: &renewed}})
+	s.put("leases/kube-node-lease/a", &coordinationv1.Lease{
+		ObjectMeta: metav1.ObjectMeta{Name: "a"},
+		Spec:       coordinationv1.LeaseSpec{RenewTime: &renewed},
+	})
 }
 
 // log returns a line for each change: between which seconds, what, and by whom.
@@ -31,7 +34,8 @@ func (s *store) log(o kubernetes.LogOptions) string {
 	lines := ""
 	log := kubernetes.NewLog(o, func(changes []kubernetes.Change) error {
 		for _, c := range changes {
-			lines += fmt.Sprintf("%s-%s %s %s/%s %d %s\n", c.From.UTC().Format("05"), c.To.UTC().Format("05"), c.Kind, c.Type, c.Name, c.Objects, c.By)
+			lines += fmt.Sprintf("%s-%s %s %s/%s %d %s\n",
+				c.From.UTC().Format("05"), c.To.UTC().Format("05"), c.Kind, c.Type, c.Name, c.Objects, c.By)
 		}
 		return nil
 	})
@@ -47,8 +51,16 @@ func TestLog(t *testing.T) {
 	renew := func(second int) { s.renew(start.Add(time.Duration(second) * time.Second)) }
 	written := func(manager, subresource string, second int, generation int64) metav1.ObjectMeta {
 		at := metav1.NewTime(start.Add(time.Duration(second) * time.Second))
-		m := metav1.ObjectMeta{Name: "web", Namespace: "shop", CreationTimestamp: metav1.NewTime(start.Add(2 * time.Second)), Generation: generation}
-		m.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "helm", Time: &m.CreationTimestamp}, {Manager: manager, Subresource: subresource, Time: &at}}
+		m := metav1.ObjectMeta{
+			Name:              "web",
+			Namespace:         "shop",
+			CreationTimestamp: metav1.NewTime(start.Add(2 * time.Second)),
+			Generation:        generation,
+		}
+		m.ManagedFields = []metav1.ManagedFieldsEntry{
+			{Manager: "helm", Time: &m.CreationTimestamp},
+			{Manager: manager, Subresource: subresource, Time: &at},
+		}
 		return m
 	}
 	renew(0)
@@ -66,7 +78,8 @@ func TestLog(t *testing.T) {
 	s.delete("namespaces/shop")
 	renew(30)
 
-	want := "00-10 created namespaces/shop 0 \n02-02 created deployments.apps/web 0 helm\n15-15 changed deployments.apps/web 0 kubectl-edit\n20-30 deleted namespaces/shop 2 \n"
+	want := "00-10 created namespaces/shop 0 \n02-02 created deployments.apps/web 0 helm\n" +
+		"15-15 changed deployments.apps/web 0 kubectl-edit\n20-30 deleted namespaces/shop 2 \n"
 	if got := s.log(kubernetes.LogOptions{}); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
@@ -74,7 +87,8 @@ func TestLog(t *testing.T) {
 		t.Errorf("since the second lease:\n%s", got)
 	}
 	all := s.log(kubernetes.LogOptions{All: true})
-	for _, line := range []string{"changed leases.coordination.k8s.io/a", "changed deployments.apps/web 0 kube-controller-manager", "deleted deployments.apps/web 0", "deleted configmaps/late 0", "deleted namespaces/shop 0"} {
+	for _, line := range []string{"changed leases.coordination.k8s.io/a", "changed deployments.apps/web 0 kube-controller-manager",
+		"deleted deployments.apps/web 0", "deleted configmaps/late 0", "deleted namespaces/shop 0"} {
 		if !strings.Contains(all, line) {
 			t.Errorf("no line %q in all changes:\n%s", line, all)
 		}
@@ -88,7 +102,8 @@ func TestLog(t *testing.T) {
 	s.put("deployments/shop/web", deployment(written("helm", "", 35, 1)))
 	s.delete("deployments/shop/web")
 	renew(40)
-	if got := s.log(kubernetes.LogOptions{Since: start.Add(30 * time.Second)}); !strings.Contains(got, "deleted deployments.apps/web 0") || strings.Contains(got, "deleted namespaces") {
+	got := s.log(kubernetes.LogOptions{Since: start.Add(30 * time.Second)})
+	if !strings.Contains(got, "deleted deployments.apps/web 0") || strings.Contains(got, "deleted namespaces") {
 		t.Errorf("after the namespace came back:\n%s", got)
 	}
 }
@@ -101,7 +116,11 @@ func TestLogOfEditsWithoutTime(t *testing.T) {
 	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
 	reported := func(name string, second int, others ...metav1.ManagedFieldsEntry) int64 {
 		m, helm, controller := meta(name), metav1.NewTime(at(-7200)), metav1.NewTime(at(second))
-		m.ManagedFields = append(others, metav1.ManagedFieldsEntry{Manager: "helm", Time: &helm}, metav1.ManagedFieldsEntry{Manager: "kube-controller-manager", Subresource: "status", Time: &controller})
+		m.ManagedFields = append(others, metav1.ManagedFieldsEntry{Manager: "helm", Time: &helm}, metav1.ManagedFieldsEntry{
+			Manager:     "kube-controller-manager",
+			Subresource: "status",
+			Time:        &controller,
+		})
 		return s.put("deployments/shop/"+name, deployment(m))
 	}
 	reported("api", -3600)

@@ -55,16 +55,19 @@ func TestMemoryOfManyObjects(t *testing.T) {
 		run  func(called func() error) error
 	}{
 		{"log", 13, func(called func() error) error {
-			log := kubernetes.NewLog(kubernetes.LogOptions{Prefix: prefix, Decrypter: decrypter}, func([]kubernetes.Change) error { return called() })
+			log := kubernetes.NewLog(kubernetes.LogOptions{Prefix: prefix, Decrypter: decrypter},
+				func([]kubernetes.Change) error { return called() })
 			_, err := log.AddDB(t.Context(), db, math.MaxInt64)
 			return err
 		}},
 		{"extract", 1, func(called func() error) error {
-			_, err := kubernetes.Extract(t.Context(), db, kubernetes.ExtractOptions{Prefix: prefix, Decrypter: decrypter, Revision: s.KV.Rev()}, func([]byte) error { return called() })
+			_, err := kubernetes.Extract(t.Context(), db, kubernetes.ExtractOptions{Prefix: prefix, Decrypter: decrypter, Revision: s.KV.Rev()},
+				func([]byte) error { return called() })
 			return err
 		}},
 		{"diff", many, func(called func() error) error {
-			return kubernetes.Diff(t.Context(), db, empty, kubernetes.DiffOptions{Prefix: prefix, Decrypter: decrypter}, func(kubernetes.Difference) error { return called() })
+			return kubernetes.Diff(t.Context(), db, empty, kubernetes.DiffOptions{Prefix: prefix, Decrypter: decrypter},
+				func(kubernetes.Difference) error { return called() })
 		}},
 	} {
 		before, calls, held := inUse(), 0, int64(-1)

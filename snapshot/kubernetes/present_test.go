@@ -25,7 +25,10 @@ func TestOnlyWhatIsMissingOrChanged(t *testing.T) {
 	s.put("configmaps/shop/changed", settings(meta("changed"), "a"))
 	s.put("configmaps/shop/ending", settings(meta("ending"), "a"))
 	s.put("configmaps/shop/created-again", settings(meta("created-again"), "a"))
-	s.put("services/specs/shop/web", &corev1.Service{ObjectMeta: meta("web"), Spec: corev1.ServiceSpec{ClusterIP: "10.96.0.7", SessionAffinity: "None"}})
+	s.put("services/specs/shop/web", &corev1.Service{
+		ObjectMeta: meta("web"),
+		Spec:       corev1.ServiceSpec{ClusterIP: "10.96.0.7", SessionAffinity: "None"},
+	})
 	s.put("deployments/shop/scaled", deployment(meta("scaled")))
 	good := s.KV.Rev()
 
@@ -37,7 +40,10 @@ func TestOnlyWhatIsMissingOrChanged(t *testing.T) {
 	again := meta("created-again")
 	again.UID = "5678"
 	s.put("configmaps/shop/created-again", settings(again, "a"))
-	s.put("services/specs/shop/web", &corev1.Service{ObjectMeta: meta("web"), Spec: corev1.ServiceSpec{ClusterIP: "10.96.0.7", SessionAffinity: "ClientIP"}})
+	s.put("services/specs/shop/web", &corev1.Service{
+		ObjectMeta: meta("web"),
+		Spec:       corev1.ServiceSpec{ClusterIP: "10.96.0.7", SessionAffinity: "ClientIP"},
+	})
 	noted := deployment(meta("scaled"))
 	noted.Generation, noted.Status.Replicas, noted.Annotations = 8, 1, map[string]string{"deployment.kubernetes.io/revision": "2"}
 	s.put("deployments/shop/scaled", noted)
@@ -50,7 +56,12 @@ func TestOnlyWhatIsMissingOrChanged(t *testing.T) {
 		"changed": {false, true, []string{"data: a|name: changed|uid: \"1234\"", "clusterIP: 10.96.0.7|sessionAffinity: None"}},
 		"both":    {true, true, []string{"name: deleted", "data: a|name: changed", "name: web"}},
 	} {
-		manifests, result := s.extract("", "shop", kubernetes.ExtractOptions{Revision: good, Present: s.db(), Missing: test.missing, Changed: test.changed})
+		manifests, result := s.extract("", "shop", kubernetes.ExtractOptions{
+			Revision: good,
+			Present:  s.db(),
+			Missing:  test.missing,
+			Changed:  test.changed,
+		})
 		expect.Equal(t, name+": Ending", result.Ending, 1)
 		expect.Equal(t, name+": Same", result.Same, 6-len(test.want))
 		if len(manifests) != len(test.want) {
@@ -58,7 +69,8 @@ func TestOnlyWhatIsMissingOrChanged(t *testing.T) {
 			continue
 		}
 		for i, want := range test.want {
-			if slices.ContainsFunc(strings.Split(want, "|"), func(part string) bool { return !strings.Contains(manifests[i], part) }) || strings.Contains(manifests[i], "creationTimestamp") {
+			if slices.ContainsFunc(strings.Split(want, "|"), func(part string) bool { return !strings.Contains(manifests[i], part) }) ||
+				strings.Contains(manifests[i], "creationTimestamp") {
 				t.Errorf("%s: manifest %d lacks %q:\n%s", name, i, want, manifests[i])
 			}
 		}

@@ -21,12 +21,19 @@ import (
 func TestServedVersions(t *testing.T) {
 	s := newStore(t)
 	resource := &corev1.TypedLocalObjectReference{Kind: "Bucket", Name: "pages"}
-	s.put("ingress/shop/web", &networkingv1beta1.Ingress{ObjectMeta: meta("web"), Spec: networkingv1beta1.IngressSpec{
-		Backend: &networkingv1beta1.IngressBackend{Resource: resource},
-		Rules: []networkingv1beta1.IngressRule{{IngressRuleValue: networkingv1beta1.IngressRuleValue{HTTP: &networkingv1beta1.HTTPIngressRuleValue{
-			Paths: []networkingv1beta1.HTTPIngressPath{{Path: "/", Backend: networkingv1beta1.IngressBackend{ServiceName: "web", ServicePort: intstr.FromString("http")}}},
-		}}}},
-	}})
+	s.put("ingress/shop/web", &networkingv1beta1.Ingress{
+		ObjectMeta: meta("web"),
+		Spec: networkingv1beta1.IngressSpec{
+			Backend: &networkingv1beta1.IngressBackend{Resource: resource},
+			Rules: []networkingv1beta1.IngressRule{{IngressRuleValue: networkingv1beta1.IngressRuleValue{
+				HTTP: &networkingv1beta1.HTTPIngressRuleValue{
+					Paths: []networkingv1beta1.HTTPIngressPath{
+						{Path: "/", Backend: networkingv1beta1.IngressBackend{ServiceName: "web", ServicePort: intstr.FromString("http")}},
+					},
+				},
+			}}},
+		},
+	})
 	s.put("podsecuritypolicy/privileged", "k8s\x00\n#\n\x0epolicy/v1beta1\x12\x11PodSecurityPolicy")
 
 	manifests, result := s.extract("", "", kubernetes.ExtractOptions{})
@@ -63,7 +70,8 @@ func TestVersionOfANewType(t *testing.T) {
 	s := newStore(t)
 	s.put("validatingadmissionpolicybindings/shop", &admissionv1beta1.ValidatingAdmissionPolicyBinding{ObjectMeta: meta("shop")})
 	for _, server := range []struct{ serves, want string }{
-		{"v1.admissionregistration.k8s.io v1beta1.admissionregistration.k8s.io v1beta3.flowcontrol.apiserver.k8s.io", "v1beta1"}, // Kubernetes 1.28
+		// Kubernetes 1.28
+		{"v1.admissionregistration.k8s.io v1beta1.admissionregistration.k8s.io v1beta3.flowcontrol.apiserver.k8s.io", "v1beta1"},
 		{"v1.resource.k8s.io", "v1"}, // 1.34, which still serves the beta version of other types of this group
 	} {
 		for name := range strings.FieldsSeq(server.serves) {
@@ -81,9 +89,13 @@ func TestVersionOfANewType(t *testing.T) {
 func TestServedCustomResources(t *testing.T) {
 	define := func(conversion, versions string) string {
 		return `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"orders.example.com"},"spec":{
-  "group":"example.com","scope":"Namespaced","names":{"kind":"Order","plural":"orders"},"conversion":{"strategy":"` + conversion + `"},"versions":[` + versions + `]}}`
+  "group":"example.com","scope":"Namespaced","names":{"kind":"Order","plural":"orders"},"conversion":{"strategy":"` +
+			conversion + `"},"versions":[` + versions + `]}}`
 	}
-	const both, later = `{"name":"v1beta1","served":true},{"name":"v1","served":true,"storage":true}`, `{"name":"v1beta1","served":false},{"name":"v1beta2","served":true},{"name":"v1","served":true,"storage":true}`
+	const (
+		both  = `{"name":"v1beta1","served":true},{"name":"v1","served":true,"storage":true}`
+		later = `{"name":"v1beta1","served":false},{"name":"v1beta2","served":true},{"name":"v1","served":true,"storage":true}`
+	)
 	const key = "apiextensions.k8s.io/customresourcedefinitions/orders.example.com"
 	for _, test := range []struct{ before, now, want string }{
 		{define("None", both), "", "example.com/v1beta1"},
@@ -94,7 +106,8 @@ func TestServedCustomResources(t *testing.T) {
 	} {
 		s := newStore(t)
 		s.put(key, test.before)
-		s.put("example.com/orders/shop/first", `{"apiVersion":"example.com/v1beta1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
+		s.put("example.com/orders/shop/first",
+			`{"apiVersion":"example.com/v1beta1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
 		o := kubernetes.ExtractOptions{}
 		if test.now != "" {
 			now := newStore(t)
@@ -119,9 +132,11 @@ func TestServedCustomResources(t *testing.T) {
 // What the cluster still has need not be converted to find out what is missing.
 func TestOnlyMissingObjectsAreConverted(t *testing.T) {
 	s := newStore(t)
-	s.put("apiextensions.k8s.io/customresourcedefinitions/orders.example.com", `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
+	s.put("apiextensions.k8s.io/customresourcedefinitions/orders.example.com",
+		`{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
   "metadata":{"name":"orders.example.com"},"spec":{"conversion":{"strategy":"Webhook"},"versions":[{"name":"v1","served":true,"storage":true}]}}`)
-	s.put("example.com/orders/shop/first", `{"apiVersion":"example.com/v1beta1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
+	s.put("example.com/orders/shop/first",
+		`{"apiVersion":"example.com/v1beta1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
 	revision := s.KV.Rev()
 	s.put("example.com/orders/shop/first", `{"apiVersion":"example.com/v1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
 	o := kubernetes.ExtractOptions{Revision: revision, Present: s.db(), Missing: true}
@@ -141,9 +156,14 @@ func TestDiffIgnoresAChangeOfAPIVersion(t *testing.T) {
 	before.put("ingress/shop/web", &networkingv1beta1.Ingress{ObjectMeta: meta("web"), Spec: networkingv1beta1.IngressSpec{
 		Backend: &networkingv1beta1.IngressBackend{ServiceName: "web", ServicePort: intstr.FromInt32(80)},
 	}})
-	after.put("ingress/shop/web", &networkingv1.Ingress{ObjectMeta: meta("web"), Spec: networkingv1.IngressSpec{
-		DefaultBackend: &networkingv1.IngressBackend{Service: &networkingv1.IngressServiceBackend{Name: "web", Port: networkingv1.ServiceBackendPort{Number: 80}}},
-	}})
+	after.put("ingress/shop/web", &networkingv1.Ingress{
+		ObjectMeta: meta("web"),
+		Spec: networkingv1.IngressSpec{
+			DefaultBackend: &networkingv1.IngressBackend{
+				Service: &networkingv1.IngressServiceBackend{Name: "web", Port: networkingv1.ServiceBackendPort{Number: 80}},
+			},
+		},
+	})
 	o := kubernetes.DiffOptions{Prefix: objects.DefaultPrefix, Decrypter: new(kubernetes.Decrypter)}
 	expect.NoError(t, kubernetes.Diff(t.Context(), before.db(), after.db(), o, func(d kubernetes.Difference) error {
 		t.Errorf("%+v", d)

@@ -31,7 +31,8 @@ func TestOtherKeys(t *testing.T) {
 	for _, key := range []string{
 		"", "/", "/registry", "/registry/", "/registry/pods", "/registry/pods/", "/registry/pods/a/", "/registry/pods/a/b/c", "/registry//a",
 		"/registry/example.com", "/registry/example.com/", "/registry/example.com/foos", "/registry/a.b/c.d", "/registry/a.b/c.d/e",
-		"/registryx/pods/a/b", "registry/pods/a/b", "compact_rev_key", "/calico/pods/a/b", "\xff\x00", "/registry/services", "/registry/services/specs",
+		"/registryx/pods/a/b", "registry/pods/a/b", "compact_rev_key", "/calico/pods/a/b",
+		"\xff\x00", "/registry/services", "/registry/services/specs",
 	} {
 		if id, ok := objects.ParseKey("/registry", []byte(key)); ok {
 			t.Errorf("%q is taken for %+v", key, id)
@@ -42,7 +43,10 @@ func TestOtherKeys(t *testing.T) {
 func TestPrefix(t *testing.T) {
 	want := objects.ID{Type: objects.Type{Resource: "pods"}, Namespace: "shop", Name: "web"}
 	for prefix, key := range map[string]string{
-		"/registry": "/registry/pods/shop/web", "registry/": "/registry/pods/shop/web", "/": "/pods/shop/web", "/k8s/prod": "/k8s/prod/pods/shop/web",
+		"/registry": "/registry/pods/shop/web",
+		"registry/": "/registry/pods/shop/web",
+		"/":         "/pods/shop/web",
+		"/k8s/prod": "/k8s/prod/pods/shop/web",
 	} {
 		if id, ok := objects.ParseKey(prefix, []byte(key)); !ok || id != want {
 			t.Errorf("prefix %s: %s is %+v, %v", prefix, key, id, ok)
@@ -54,7 +58,8 @@ func TestSelector(t *testing.T) {
 	ids := map[string]objects.ID{}
 	for _, key := range []string{
 		"namespaces/shop", "namespaces/other", "deployments/shop/web", "deployments/other/web", "services/specs/shop/web", "ingress/shop/web",
-		"networkpolicies/shop/web", "minions/web", "serving.knative.dev/services/shop/web", "cert-manager.io/certificates/shop/web", "example.com/policies/shop/web",
+		"networkpolicies/shop/web", "minions/web", "serving.knative.dev/services/shop/web",
+		"cert-manager.io/certificates/shop/web", "example.com/policies/shop/web",
 	} {
 		ids[key], _ = objects.ParseKey("/registry", []byte("/registry/"+key))
 	}
