@@ -43,8 +43,11 @@ func TestSituations(t *testing.T) {
 
 // Several symptoms of one problem lead to one reason.
 func TestOneReasonPerProblem(t *testing.T) {
-	for _, name := range []string{"no backup", "all damaged", "rehearsal overdue", "stale", "store stale", "store never read", "one store down", "store behind",
-		"certificate near", "near quota", "at quota", "alarm", "job failing", "job overdue", "verification failed", "verification interrupted", "nobody active", "nothing scheduled", "all stores down", "unreachable"} {
+	for _, name := range []string{
+		"no backup", "all damaged", "rehearsal overdue", "stale", "store stale", "store never read", "one store down", "store behind",
+		"certificate near", "near quota", "at quota", "alarm", "job failing", "job overdue", "verification failed",
+		"verification interrupted", "nobody active", "nothing scheduled", "all stores down", "unreachable",
+	} {
 		if v := status.Judge(statustest.In(name, "production"), statustest.Now); len(v.Reasons) != 1 {
 			t.Errorf("%s: %d reasons: %+v", name, len(v.Reasons), v.Reasons)
 		}
@@ -264,7 +267,9 @@ func TestEmergencyBackupIsNotLatest(t *testing.T) {
 
 func TestFindingReplacesAlarm(t *testing.T) {
 	c := statustest.In("alarm", "production")
-	c.Findings = []status.Finding{{Severity: "critical", Code: "alarm-nospace", Member: "m1", Text: "the db of m1 has reached its quota", Remedy: "compact"}}
+	c.Findings = []status.Finding{
+		{Severity: "critical", Code: "alarm-nospace", Member: "m1", Text: "the db of m1 has reached its quota", Remedy: "compact"},
+	}
 	v := status.Judge(c, statustest.Now)
 	if len(v.Reasons) != 1 {
 		t.Fatalf("got %d reasons, want 1: %+v", len(v.Reasons), v.Reasons)
@@ -283,7 +288,8 @@ func TestAges(t *testing.T) {
 		}
 	}
 	now := statustest.Now
-	if past, future := status.Relative(now.Add(-time.Hour), now), status.Relative(now.Add(time.Hour), now); past != "60 minutes ago" || future != "in 60 minutes" {
+	past, future := status.Relative(now.Add(-time.Hour), now), status.Relative(now.Add(time.Hour), now)
+	if past != "60 minutes ago" || future != "in 60 minutes" {
 		t.Errorf("%q, %q", past, future)
 	}
 }
