@@ -56,6 +56,7 @@ func TestBlocksAreCommittedInOrder(t *testing.T) {
 	server.mu.Lock()
 	defer server.mu.Unlock()
 	if len(server.staged) != 7 || !bytes.Equal(server.blob, want) {
-		t.Errorf("the blob has %d bytes from %d blocks; want the %d bytes that were put, from 7 blocks", len(server.blob), len(server.staged), len(want))
+		t.Errorf("the blob has %d bytes from %d blocks; want the %d bytes that were put, from 7 blocks",
+			len(server.blob), len(server.staged), len(want))
 	}
 }

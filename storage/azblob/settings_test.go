@@ -23,7 +23,11 @@ func TestSettings(t *testing.T) {
 		{"azblob://backups", "azblob://backups", "azblob://backups"},
 		{"azblob://backups/a/b/?account=ours&retries=5&tier=cool&lock-mode=LOCKED&lock-for=720h",
 			"azblob://backups/a/b?account=ours&lock-for=30d&lock-mode=Locked&tier=Cool", "azblob://backups/a/b?account=ours"},
-		{"azblob://backups?endpoint=https://ours.blob.core.windows.net/", "azblob://backups?endpoint=https://ours.blob.core.windows.net", "azblob://backups?account=ours"},
+		{
+			"azblob://backups?endpoint=https://ours.blob.core.windows.net/",
+			"azblob://backups?endpoint=https://ours.blob.core.windows.net",
+			"azblob://backups?account=ours",
+		},
 		{"azblob://backups?account=ours&endpoint=http://azurite:10000/ours",
 			"azblob://backups?account=ours&endpoint=http://azurite:10000/ours", "azblob://backups?endpoint=http://azurite:10000/ours"},
 	} {
@@ -68,10 +72,25 @@ func TestAccountAndEndpointComeFromURLOrEnvironment(t *testing.T) {
 	}{
 		{"", "account=ours", []string{key, "AZURE_STORAGE_ACCOUNT=ours\n"}},
 		{"account=ours", "account=ours", []string{key, "AZURE_STORAGE_ACCOUNT=theirs"}},
-		{"", "endpoint=https://ours.blob.core.usgovcloudapi.net", []string{key, "AZURE_STORAGE_SERVICE_ENDPOINT=https://ours.blob.core.usgovcloudapi.net/"}},
-		{"", "account=ours&endpoint=https://blobs.example", []string{key, "AZURE_STORAGE_ACCOUNT=ours", "AZURE_STORAGE_ACCOUNT_URL=https://blobs.example"}},
-		{"", "account=ours", []string{connection + "DefaultEndpointsProtocol=https;AccountName=ours;AccountKey=a2V5cw==;EndpointSuffix=core.windows.net", "AZURE_STORAGE_ACCOUNT=theirs"}},
-		{"", "endpoint=https://ours.blob.core.chinacloudapi.cn", []string{connection + `"accountname=ours; accountkey=a2V5; endpointsuffix=core.chinacloudapi.cn;"` + "\r\n"}},
+		{
+			"",
+			"endpoint=https://ours.blob.core.usgovcloudapi.net",
+			[]string{key, "AZURE_STORAGE_SERVICE_ENDPOINT=https://ours.blob.core.usgovcloudapi.net/"},
+		},
+		{
+			"",
+			"account=ours&endpoint=https://blobs.example",
+			[]string{key, "AZURE_STORAGE_ACCOUNT=ours", "AZURE_STORAGE_ACCOUNT_URL=https://blobs.example"},
+		},
+		{"", "account=ours", []string{
+			connection + "DefaultEndpointsProtocol=https;AccountName=ours;AccountKey=a2V5cw==;EndpointSuffix=core.windows.net",
+			"AZURE_STORAGE_ACCOUNT=theirs",
+		}},
+		{
+			"",
+			"endpoint=https://ours.blob.core.chinacloudapi.cn",
+			[]string{connection + `"accountname=ours; accountkey=a2V5; endpointsuffix=core.chinacloudapi.cn;"` + "\r\n"},
+		},
 		{"", "account=ours", []string{connection + "BlobEndpoint=https://ours.blob.core.windows.net/;SharedAccessSignature=sv=1&sig=2"}},
 		{"", "endpoint=http://127.0.0.1:10000/devstoreaccount1", []string{connection + "UseDevelopmentStorage=true"}},
 	} {

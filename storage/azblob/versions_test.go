@@ -67,7 +67,8 @@ func (v *versioned) list(w http.ResponseWriter, r *http.Request) {
 
 	for _, name := range slices.Sorted(maps.Keys(v.contents)) {
 		for i := range v.contents[name] {
-			_, _ = fmt.Fprintf(w, `<Blob><Name>%s</Name><VersionId>%d</VersionId><IsCurrentVersion>%t</IsCurrentVersion><Properties><Etag>%[2]d</Etag>
+			_, _ = fmt.Fprintf(w,
+				`<Blob><Name>%s</Name><VersionId>%d</VersionId><IsCurrentVersion>%t</IsCurrentVersion><Properties><Etag>%[2]d</Etag>
 <Last-Modified>Sun, 27 Dec 2026 0%[2]d:00:00 GMT</Last-Modified>`, name, i+1, i+1 == len(v.contents[name]) && !v.deleted[name])
 			if i == 0 {
 				_, _ = fmt.Fprint(w, "<ImmutabilityPolicyUntilDate>Tue, 26 Jan 2027 01:00:00 GMT</ImmutabilityPolicyUntilDate>")
@@ -120,9 +121,13 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Ms-Error-Code", "AuthenticationFailed")
 		w.WriteHeader(http.StatusForbidden)
-		_, _ = fmt.Fprint(w, `<?xml version="1.0"?><Error><Message>Refused.</Message><AuthenticationErrorDetail>The MAC 'hunter2' differs.</AuthenticationErrorDetail></Error>`)
+		_, _ = fmt.Fprint(w, `<?xml version="1.0"?><Error><Message>Refused.</Message><AuthenticationErrorDetail>The `+
+			`MAC 'hunter2' differs.</AuthenticationErrorDetail></Error>`)
 	})
-	for sas, want := range map[string]string{"se=2020-01-02": "the SAS has expired at 2020-01-02T00:00:00Z", "se=2999-01-02T03:04Z": "Refused. (The MAC '…' differs.)"} {
+	for sas, want := range map[string]string{
+		"se=2020-01-02":        "the SAS has expired at 2020-01-02T00:00:00Z",
+		"se=2999-01-02T03:04Z": "Refused. (The MAC '…' differs.)",
+	} {
 		s := openImitation(t, refuse, sas)
 		_, err := list(t, s)
 		fails(t, err, storage.ErrUnavailable, want)

@@ -31,7 +31,10 @@ func TestDeleteLeavesNoEmptyDirectory(t *testing.T) {
 			".", "cluster", "cluster/life", "cluster/life/id", "cluster/life/id/db.zst",
 			"cluster/other", "cluster/other/README of somebody", "cluster/other/id", "cluster/other/id/db.zst",
 		}},
-		{"cluster/life/id/db.zst", []string{".", "cluster", "cluster/other", "cluster/other/README of somebody", "cluster/other/id", "cluster/other/id/db.zst"}},
+		{
+			"cluster/life/id/db.zst",
+			[]string{".", "cluster", "cluster/other", "cluster/other/README of somebody", "cluster/other/id", "cluster/other/id/db.zst"},
+		},
 		{"cluster/other/id/db.zst", []string{".", "cluster", "cluster/other", "cluster/other/README of somebody"}},
 	} {
 		if err := s.Delete(t.Context(), step.key); err != nil {

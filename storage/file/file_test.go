@@ -166,7 +166,8 @@ func TestListSkipsOtherFiles(t *testing.T) {
 	s := open(t, dir)
 	put(t, s, "cluster/object", "content")
 	for _, name := range []string{
-		".hidden", "cluster/.K5XQ2.tmp", "cluster/.nfs0000000000a1b2c300000001", ".snapshot/daily/object", "cluster/.git/object", "lost+found/#123", "cluster/a file", "cluster/ä",
+		".hidden", "cluster/.K5XQ2.tmp", "cluster/.nfs0000000000a1b2c300000001", ".snapshot/daily/object",
+		"cluster/.git/object", "lost+found/#123", "cluster/a file", "cluster/ä",
 	} {
 		writeFile(t, filepath.Join(dir, name))
 	}

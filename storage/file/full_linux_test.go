@@ -58,7 +58,8 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	readOnly(t, dir, filepath.Join(dir, "cluster"))
 
 	for _, key := range []string{"new", "cluster/new", "new/new"} {
-		if err := s.Put(t.Context(), key, strings.NewReader("content")); !errors.Is(err, fs.ErrPermission) || !errors.Is(err, storage.ErrUnavailable) {
+		err := s.Put(t.Context(), key, strings.NewReader("content"))
+		if !errors.Is(err, fs.ErrPermission) || !errors.Is(err, storage.ErrUnavailable) {
 			t.Errorf("put %s: %v; want %v", key, err, fs.ErrPermission)
 		}
 	}

@@ -121,7 +121,8 @@ func TestOtherFilesAreNotLeftovers(t *testing.T) {
 	s := open(t, dir)
 	for _, name := range []string{
 		".hidden.tmp", ".nfs0000000000a1b2c300000001", "AAAAAAAAAAAAAAAAAAAAAAAAAA.tmp", ".AAAAAAAAAAAAAAAAAAAAAAAAAA", ".tmp",
-		".AAAAAAAAAAAAAAAAAAAAAAAAA1.tmp", ".aaaaaaaaaaaaaaaaaaaaaaaaaa.tmp", ".AAAAAAAAAAAAAAAAAAAAAAAAAAA.tmp", ".AAAAAAAAAAAAA.AAAAAAAAAAAA.tmp",
+		".AAAAAAAAAAAAAAAAAAAAAAAAA1.tmp", ".aaaaaaaaaaaaaaaaaaaaaaaaaa.tmp",
+		".AAAAAAAAAAAAAAAAAAAAAAAAAAA.tmp", ".AAAAAAAAAAAAA.AAAAAAAAAAAA.tmp",
 		".snapshot/" + old, "lost+found/" + old, "AAAAAAAAAAAAAAAAAAAAAAAAAA.tmp.d/object", old, "cluster/" + fresh,
 	} {
 		writeFile(t, filepath.Join(dir, name))
@@ -164,7 +165,8 @@ func age(t *testing.T, dir string) {
 	t.Helper()
 	hourAgo := unix.NsecToTimespec(time.Now().Add(-time.Hour).UnixNano())
 	for name := range tree(t, dir) {
-		if err := unix.UtimesNanoAt(unix.AT_FDCWD, filepath.Join(dir, name), []unix.Timespec{hourAgo, hourAgo}, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		err := unix.UtimesNanoAt(unix.AT_FDCWD, filepath.Join(dir, name), []unix.Timespec{hourAgo, hourAgo}, unix.AT_SYMLINK_NOFOLLOW)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -52,7 +52,9 @@ func TestRemotePathsOfOtherToolsAreRefused(t *testing.T) {
 	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
 		t.Fatalf("%v were created, %v", left, err)
 	}
-	for _, dir := range []string{"./s3:backups", "s3:backups", "s3:backups/etcd", "backups", "backups/12:30", filepath.Join(t.TempDir(), "a:b")} {
+	for _, dir := range []string{
+		"./s3:backups", "s3:backups", "s3:backups/etcd", "backups", "backups/12:30", filepath.Join(t.TempDir(), "a:b"),
+	} {
 		if _, err := kinds.Open(t.Context(), dir, true, storage.OpenOptions{}); err != nil {
 			t.Errorf("open the directory %s: %v", dir, err)
 		}

@@ -14,7 +14,8 @@ func putForeign(t *testing.T, server *s3test.Server, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		bucket := bucket
-		if _, err := server.Client().PutObject(t.Context(), &sdk.PutObjectInput{Bucket: &bucket, Key: &name, Body: strings.NewReader("foreign")}); err != nil {
+		_, err := server.Client().PutObject(t.Context(), &sdk.PutObjectInput{Bucket: &bucket, Key: &name, Body: strings.NewReader("foreign")})
+		if err != nil {
 			t.Fatalf("put %q: %v", name, err)
 		}
 	}

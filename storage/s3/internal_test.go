@@ -54,7 +54,11 @@ func TestBucketOfAListing(t *testing.T) {
 
 // The transport repeats the URL of a proxy that it cannot read.
 func TestMalformedProxyIsNotRepeated(t *testing.T) {
-	refused := &url.Error{Op: "Get", URL: "https://s3.example.com", Err: errors.New(`invalid proxy address "http://user:hunter2@:bad": no port`)}
+	refused := &url.Error{
+		Op:  "Get",
+		URL: "https://s3.example.com",
+		Err: errors.New(`invalid proxy address "http://user:hunter2@:bad": no port`),
+	}
 	if err := storageError(t.Context(), refused); strings.Contains(err.Error(), "hunter2") || !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("the error is %v", err)
 	}

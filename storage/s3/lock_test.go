@@ -226,7 +226,11 @@ func TestVersionsAcrossPages(t *testing.T) {
 	s := open(t, server.URL("locked", "prefix"))
 	for _, key := range []string{"a", "b", "c", "d"} {
 		for size := range 5 {
-			_, err := server.Client().PutObject(t.Context(), &sdk.PutObjectInput{Bucket: new("locked"), Key: new("prefix/" + key), Body: bytes.NewReader(make([]byte, size+1))})
+			_, err := server.Client().PutObject(t.Context(), &sdk.PutObjectInput{
+				Bucket: new("locked"),
+				Key:    new("prefix/" + key),
+				Body:   bytes.NewReader(make([]byte, size+1)),
+			})
 			must.Do(err)
 			must.Do(s.Delete(t.Context(), key))
 		}

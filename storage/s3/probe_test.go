@@ -28,7 +28,9 @@ func probed(t *testing.T, s storage.Store) map[string]storage.Finding {
 		}
 		found[f.Name] = f
 	}
-	if is, want := slices.Sorted(maps.Keys(found)), []string{"abort", "checksums", "clock", "conditional put", "encryption", "multipart", "object lock"}; !slices.Equal(is, want) {
+	is := slices.Sorted(maps.Keys(found))
+	want := []string{"abort", "checksums", "clock", "conditional put", "encryption", "multipart", "object lock"}
+	if !slices.Equal(is, want) {
 		t.Errorf("found %q, want %q", is, want)
 	}
 	return found

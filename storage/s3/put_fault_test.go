@@ -203,7 +203,12 @@ func (f failing) Read([]byte) (int, error) { return 0, f.err }
 // An error that passes turns off no feature. One that names a missing feature does, and is logged.
 func TestFeaturesAreLearntFromRefusalsOnly(t *testing.T) {
 	server := startServer(t)
-	for code, isMissing := range map[string]bool{"KMS.ThrottlingException": false, "ExpiredToken": false, "BadRequest": false, "NotImplemented": true} {
+	for code, isMissing := range map[string]bool{
+		"KMS.ThrottlingException": false,
+		"ExpiredToken":            false,
+		"BadRequest":              false,
+		"NotImplemented":          true,
+	} {
 		var puts atomic.Int64
 		var protected atomic.Bool
 		proxy := speaking(t, server, s3test.Dialect{Hear: func(r *http.Request) (int, string) {

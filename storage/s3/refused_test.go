@@ -34,13 +34,16 @@ func TestUnusableStores(t *testing.T) {
 		complaint, hint string
 	}{
 		{"wrong CA", [2]string{}, server.URL(bucket, "prefix", "ca-file="+other.CAFile), "unknown authority", "set ca-file or AWS_CA_BUNDLE"},
-		{"wrong secret", [2]string{"AWS_SECRET_ACCESS_KEY", "thewrongsecret"}, server.URL(bucket, "prefix"), "SignatureDoesNotMatch", "check AWS_ACCESS_KEY_ID"},
+		{"wrong secret", [2]string{"AWS_SECRET_ACCESS_KEY", "thewrongsecret"},
+			server.URL(bucket, "prefix"), "SignatureDoesNotMatch", "check AWS_ACCESS_KEY_ID"},
 		{"wrong key", [2]string{"AWS_ACCESS_KEY_ID", "AKWRONG"}, server.URL(bucket, "prefix"), "InvalidAccessKeyId", "check AWS_ACCESS_KEY_ID"},
 		{"no credentials", [2]string{"AWS_ACCESS_KEY_ID", ""}, server.URL(bucket, "prefix"), "credentials", "AWS_ACCESS_KEY_ID"},
 		{"no such bucket", [2]string{}, server.URL("nowhere", "prefix"), "NoSuchBucket", "create it, or check its name"},
 		{"nobody answers", [2]string{}, closed, "connection refused", "check the endpoint"},
-		{"no TLS", [2]string{}, server.URL(bucket, "prefix", "endpoint=https"+strings.TrimPrefix(plain.URL, "http"), "retries=1"), "HTTP response to HTTPS client", "http://"},
-		{"proxy is down", [2]string{}, server.URL(bucket, "prefix", "proxy=http://127.0.0.1:1", "retries=1", "endpoint=https://s3.invalid"), "proxyconnect", "check the endpoint"},
+		{"no TLS", [2]string{}, server.URL(bucket, "prefix", "endpoint=https"+strings.TrimPrefix(plain.URL, "http"), "retries=1"),
+			"HTTP response to HTTPS client", "http://"},
+		{"proxy is down", [2]string{}, server.URL(bucket, "prefix", "proxy=http://127.0.0.1:1", "retries=1", "endpoint=https://s3.invalid"),
+			"proxyconnect", "check the endpoint"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.env[0] != "" {

@@ -18,8 +18,10 @@ import (
 
 const (
 	loginPage = `<!DOCTYPE html><html><head><title>Log in</title></head><body><form></form></body></html>`
-	buckets   = `<?xml version="1.0" encoding="UTF-8"?><ListAllMyBucketsResult><Owner/><Buckets><Bucket><Name>backups</Name></Bucket></Buckets></ListAllMyBucketsResult>`
-	noObjects = `<?xml version="1.0" encoding="UTF-8"?><ListBucketResult><Name>%s</Name><KeyCount>0</KeyCount><IsTruncated>%t</IsTruncated></ListBucketResult>`
+	buckets   = `<?xml version="1.0" ` +
+		`encoding="UTF-8"?><ListAllMyBucketsResult><Owner/><Buckets><Bucket><Name>backups</Name></Bucket></Buckets></ListAllMyBucketsResult>`
+	noObjects = `<?xml version="1.0" ` +
+		`encoding="UTF-8"?><ListBucketResult><Name>%s</Name><KeyCount>0</KeyCount><IsTruncated>%t</IsTruncated></ListBucketResult>`
 )
 
 func answer(status int, contentType, body string) http.HandlerFunc {
@@ -63,7 +65,11 @@ func TestResponsesThatAreNotFromS3(t *testing.T) {
 		{"redirect to a login page", redirect(http.StatusFound), "it redirects to " + elsewhere.URL},
 		{"redirect that keeps the method", redirect(http.StatusTemporaryRedirect), "it redirects to " + elsewhere.URL},
 		{"list of buckets", answer(http.StatusOK, "application/xml", buckets), "it is not a listing of bucket backups"},
-		{"another bucket", answer(http.StatusOK, "application/xml", fmt.Sprintf(noObjects, "others", false)), `it is a listing of bucket "others"`},
+		{
+			"another bucket",
+			answer(http.StatusOK, "application/xml", fmt.Sprintf(noObjects, "others", false)),
+			`it is a listing of bucket "others"`,
+		},
 		{"a listing that cannot be continued", answer(http.StatusOK, "application/xml", fmt.Sprintf(noObjects, bucket, true)), ""},
 		{"plain words", answer(http.StatusOK, "text/plain", "blocked"), "it is not a listing"},
 		{"nothing", answer(http.StatusOK, "", ""), "it is not a listing"},

@@ -34,12 +34,15 @@ var valid = []struct {
 	{"s3://Old_Backups..2012-", "", with(func(s *s3.Settings) { s.Bucket = "Old_Backups..2012-" })},
 	{"s3://" + strings.Repeat("b", 255), "", with(func(s *s3.Settings) { s.Bucket = strings.Repeat("b", 255) })},
 	{"s3://tenant:Backups/etcd", "", with(func(s *s3.Settings) { s.Bucket, s.Prefix = "tenant:Backups", "etcd" })},
-	{"s3://backups?endpoint=https%3A%2F%2Fs3.example.com%3A9000&path-style=true", "s3://backups?endpoint=https://s3.example.com:9000&path-style=true",
+	{"s3://backups?endpoint=https%3A%2F%2Fs3.example.com%3A9000&path-style=true",
+		"s3://backups?endpoint=https://s3.example.com:9000&path-style=true",
 		with(func(s *s3.Settings) { s.Endpoint, s.PathStyle = "https://s3.example.com:9000", true })},
 	{"s3://backups?path-style", "s3://backups?path-style=true", with(func(s *s3.Settings) { s.PathStyle = true })},
 	{"s3://backups?path-style=0", "s3://backups", defaults},
-	{"s3://backups?profile=etcd+backup&region=eu-central-1", "", with(func(s *s3.Settings) { s.Profile, s.Region = "etcd backup", "eu-central-1" })},
-	{"s3://backups?ca-file=/etc/ca.pem&proxy=http://proxy:3128", "", with(func(s *s3.Settings) { s.CAFile, s.Proxy = "/etc/ca.pem", "http://proxy:3128" })},
+	{"s3://backups?profile=etcd+backup&region=eu-central-1", "",
+		with(func(s *s3.Settings) { s.Profile, s.Region = "etcd backup", "eu-central-1" })},
+	{"s3://backups?ca-file=/etc/ca.pem&proxy=http://proxy:3128", "",
+		with(func(s *s3.Settings) { s.CAFile, s.Proxy = "/etc/ca.pem", "http://proxy:3128" })},
 	{"s3://backups?sse=AES256", "", with(func(s *s3.Settings) { s.SSE = types.ServerSideEncryptionAes256 })},
 	{"s3://backups?sse=aws:kms&sse-kms-key-id=alias/backups", "", with(func(s *s3.Settings) {
 		s.SSE, s.SSEKMSKeyID = types.ServerSideEncryptionAwsKms, "alias/backups"
@@ -53,9 +56,10 @@ var valid = []struct {
 	{"s3://backups?storage-class=STANDARD_IA", "", with(func(s *s3.Settings) { s.StorageClass = types.StorageClassStandardIa })},
 	{"s3://backups?checksum=none", "", with(func(s *s3.Settings) { s.Checksum = s3.ChecksumNone })},
 	{"s3://backups?retries=5&timeout=60s&rate-limit=0", "s3://backups", defaults},
-	{"s3://backups?rate-limit=10MiB&retries=1&timeout=1h", "s3://backups?rate-limit=10485760&retries=1&timeout=1h0m0s", with(func(s *s3.Settings) {
-		s.RateLimit, s.Retries, s.Timeout = 10<<20, 1, time.Hour
-	})},
+	{"s3://backups?rate-limit=10MiB&retries=1&timeout=1h",
+		"s3://backups?rate-limit=10485760&retries=1&timeout=1h0m0s", with(func(s *s3.Settings) {
+			s.RateLimit, s.Retries, s.Timeout = 10<<20, 1, time.Hour
+		})},
 }
 
 func TestSettings(t *testing.T) {

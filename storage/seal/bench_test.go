@@ -24,8 +24,10 @@ func snapshotLike(n int) []byte {
 			kind, name := kinds[r.IntN(len(kinds))], fmt.Sprintf("web-%d-%x", r.IntN(300), r.Uint32())
 			page = binary.BigEndian.AppendUint64(page, id<<8|uint64(len(page)))
 			page = fmt.Appendf(page, "/registry/%s/namespace-%d/%s\x12k8s\x00\n\x0c\n\x02v1\x12\x03%s", kind, r.IntN(40), name, kind)
-			page = fmt.Appendf(page, "%s\x1a\x00\"\x08default*%08x-%04x-%016x2\x008\x00B\x08\b%xz\x00", name, r.Uint32(), r.Uint32()&0xffff, r.Uint64(), r.Uint32())
-			page = fmt.Appendf(page, "Z\x0bapp.kubernetes.io/name\x12%s\x8a\x01kube-controller-manager\x12\x06Update\x1a\x02v1\"\x08FieldsV1", name[:6])
+			page = fmt.Appendf(page, "%s\x1a\x00\"\x08default*%08x-%04x-%016x2\x008\x00B\x08\b%xz\x00",
+				name, r.Uint32(), r.Uint32()&0xffff, r.Uint64(), r.Uint32())
+			page = fmt.Appendf(page, "Z\x0bapp.kubernetes.io/name\x12%s\x8a\x01kube-controller-manager\x12\x06Update\x1a\x02v1\"\x08FieldsV1",
+				name[:6])
 		}
 		db.Write(page[:min(len(page), 4096)])
 		db.Write(make([]byte, 4096-min(len(page), 4096)))

@@ -43,7 +43,9 @@ func TestWithoutAnIdentity(t *testing.T) {
 	rounds.FullOnly(t)
 	pairs := keyPairs(t)
 	stored := to(t, recipients(t, pairs["native"].recipient))
-	for _, ids := range []*seal.Identities{nil, {}, identities(t, pairs["ssh-rsa"].identity+"\n"), identities(t, pairs["post-quantum"].identity)} {
+	for _, ids := range []*seal.Identities{
+		nil, {}, identities(t, pairs["ssh-rsa"].identity+"\n"), identities(t, pairs["post-quantum"].identity),
+	} {
 		o, err := seal.Open(strings.NewReader(string(stored)), seal.Format{Compression: seal.Zstd, Encrypted: true}, ids)
 		expect.NoError(t, err)
 		defer o.Close()
@@ -118,8 +120,9 @@ func lockedFiles(t *testing.T) map[string]locked {
 	pairs := keyPairs(t)
 	native := pairs["native"]
 	all := map[string]locked{
-		"age, binary":  {keyFile(t, encrypted(t, native.identity, "correct horse", false)), native.recipient},
-		"age, armored": {keyFile(t, "\n"+encrypted(t, "# two\n"+pairs["post-quantum"].identity+native.identity, "correct horse", true)+"\n"), native.recipient},
+		"age, binary": {keyFile(t, encrypted(t, native.identity, "correct horse", false)), native.recipient},
+		"age, armored": {keyFile(t, "\n"+encrypted(t, "# two\n"+pairs["post-quantum"].identity+native.identity, "correct horse", true)+"\n"),
+			native.recipient},
 	}
 	block, err := ssh.MarshalPrivateKeyWithPassphrase(pairs["ssh-ed25519"].key, "a comment", []byte("correct horse"))
 	expect.NoError(t, err)
@@ -134,7 +137,8 @@ func lockedFiles(t *testing.T) map[string]locked {
 func oldPEM(t *testing.T, key *rsa.PrivateKey) string {
 	t.Helper()
 	der := x509.MarshalPKCS1PrivateKey(key)
-	block, err := x509.EncryptPEMBlock(rand.Reader, "RSA PRIVATE KEY", der, []byte("correct horse"), x509.PEMCipherAES128) //nolint:staticcheck // such files still exist
+	//nolint:staticcheck // such files still exist
+	block, err := x509.EncryptPEMBlock(rand.Reader, "RSA PRIVATE KEY", der, []byte("correct horse"), x509.PEMCipherAES128)
 	expect.NoError(t, err)
 	return string(pem.EncodeToMemory(block))
 }

@@ -144,7 +144,9 @@ func TestSealedAndOpened(t *testing.T) {
 				continue
 			}
 			stored := s.sealed(t, plain)
-			for _, r := range []io.Reader{bytes.NewReader(stored), iotest.HalfReader(bytes.NewReader(stored)), iotest.DataErrReader(bytes.NewReader(stored))} {
+			for _, r := range []io.Reader{
+				bytes.NewReader(stored), iotest.HalfReader(bytes.NewReader(stored)), iotest.DataErrReader(bytes.NewReader(stored)),
+			} {
 				o := s.open(t, r)
 				meter := seal.NewMeter()
 				is, err := io.ReadAll(io.TeeReader(o, meter))
@@ -242,7 +244,8 @@ func TestOptionsAreChecked(t *testing.T) {
 			t.Errorf("sealing with %+v succeeded", c.options)
 		}
 	}
-	if _, err := seal.Open(strings.NewReader("x"), seal.Format{Compression: "gzip"}, nil); err == nil || !strings.Contains(err.Error(), `"gzip"`) {
+	_, err := seal.Open(strings.NewReader("x"), seal.Format{Compression: "gzip"}, nil)
+	if err == nil || !strings.Contains(err.Error(), `"gzip"`) {
 		t.Errorf("open gzip: %v", err)
 	}
 	for _, good := range []seal.Options{{}, {Level: 22}, {Compression: seal.None, Level: 1}} {

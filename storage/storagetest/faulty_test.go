@@ -39,13 +39,20 @@ func TestFailEachOperationInTurn(t *testing.T) {
 	if failed := run(counting); failed != "" {
 		t.Fatalf("without a fault: %s", failed)
 	}
-	for op, want := range map[storagetest.Op]int{storagetest.Any: 5, storagetest.Put: 2, storagetest.Open: 1, storagetest.Delete: 1, storagetest.List: 1} {
+	for op, want := range map[storagetest.Op]int{
+		storagetest.Any:    5,
+		storagetest.Put:    2,
+		storagetest.Open:   1,
+		storagetest.Delete: 1,
+		storagetest.List:   1,
+	} {
 		if n := counting.Count(op); n != want {
 			t.Errorf("count of %s is %d, want %d", op, n, want)
 		}
 	}
 
-	for i, want := range []string{"put a: the disk is on fire; open a: no such object; ", "put b: the disk is on fire; ", "open a: the disk is on fire; ", "delete b: the disk is on fire; ", "list: the disk is on fire; "} {
+	for i, want := range []string{"put a: the disk is on fire; open a: no such object; ", "put b: the disk is on fire; ",
+		"open a: the disk is on fire; ", "delete b: the disk is on fire; ", "list: the disk is on fire; "} {
 		s := storagetest.NewFaulty(openDir(t))
 		s.On(storagetest.Any, i+1, storagetest.Fail(errDisk))
 		if failed := run(s); failed != want {
