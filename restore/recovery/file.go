@@ -14,8 +14,11 @@ const SnapshotCopy = "/var/lib/etcdha-recover-file/snapshot.db"
 // includes every write, or zero if that is unknown.
 func FileBackup(name string, c *Content, until time.Time) *Backup {
 	return &Backup{
-		ID: name, IsFile: true, Opens: true, Content: c, Size: c.Size, Revision: c.Revision, Log: Log{Revision: c.Revision},
-		Started: later(later(until, c.InstalledAt), unknownTime),
+		Snapshot: Snapshot{ID: name, Size: c.Size, Revision: c.Revision, Started: later(later(until, c.InstalledAt), unknownTime)},
+		Extent:   Extent{Log: Log{Revision: c.Revision}},
+		Opens:    true,
+		IsFile:   true,
+		Content:  c,
 	}
 }
 

@@ -16,6 +16,22 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
+// A Plan lists the steps of a recovery, assuming that all succeed, and the risks that the user must accept.
+type Plan struct {
+	Steps []*Step
+
+	// Loss is the moment after which acknowledged writes may be lost, or nil if no writes are lost.
+	Loss *Moment
+
+	// Abandoned lists unreachable hosts that may have newer data. They must never start with that data again.
+	Abandoned []*Unreachable
+
+	// LeftOut has an error for each host that will not be recovered.
+	LeftOut []error
+
+	view *View
+}
+
 // maxSteps limits the length of a plan. It is more than the largest cluster needs.
 const maxSteps = 200
 

@@ -160,11 +160,16 @@ func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup
 	}
 
 	found := &recovery.Backup{
-		ID: b.ID, Name: catalog.Cluster, Cluster: cluster, Started: b.Started, Revision: b.Revision, Size: b.DB.Size,
-		Last: salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}, Opens: true, Files: b.Files != nil,
-		Lineage: b.Cluster.Lineage, Misdated: catalog.IsFuture(b.Started), Hidden: hidden.Describe(hidden.In(catalog.Store)),
-		IsKubernetes: b.Values.HasKubernetes(), KubeSystem: b.KubeSystem,
-		Members: []string{b.Member.Name}, // b.Members may lack the name of the backed-up member
+		Snapshot: recovery.Snapshot{
+			ID: b.ID, Started: b.Started, Misdated: catalog.IsFuture(b.Started),
+			Revision: b.Revision, Last: salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex},
+			Size: b.DB.Size, Files: b.Files != nil,
+			Cluster: cluster, Lineage: b.Cluster.Lineage,
+			IsKubernetes: b.Values.HasKubernetes(), KubeSystem: b.KubeSystem,
+			Members: []string{b.Member.Name}, // b.Members may lack the name of the backed-up member
+		},
+		Location: recovery.Location{Name: catalog.Cluster, Hidden: hidden.Describe(hidden.In(catalog.Store))},
+		Opens:    true,
 	}
 	for _, m := range b.Members {
 		found.Members = append(found.Members, m.Name)
