@@ -14,6 +14,10 @@ import (
 	"github.com/etcdha/etcdha/status/jobname"
 )
 
+// unprovenWarning is how long a manual verification or rehearsal counts as recent. It applies only to clusters that
+// schedule neither a verify job nor a rehearse job.
+const unprovenWarning = 30 * day
+
 // Latest returns the newest backup whose level of verification is at least minRung, or nil. It ignores suspicious backups
 // and emergency backups. If several stores have the backup, Latest returns the most thoroughly verified copy.
 func (c *Cluster) Latest(minRung Rung) *Backup {

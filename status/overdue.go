@@ -11,6 +11,11 @@ import (
 
 // This file holds the conditions that the status page and the alerts share.
 
+// Stale is how long the daemon relies on its last reading of the members or of a store. The daemon takes these
+// readings once a minute, so a reading older than Stale means that it has missed several. Stale is also the time that
+// a newly started daemon gets for its first reading before it counts as hung.
+const Stale = 5 * time.Minute
+
 // isStarting reports whether this process loaded the cluster's configuration only recently. If so, the process may not
 // have finished its first reading of the members and the stores.
 func (c *Cluster) isStarting(now time.Time) bool { return now.Sub(c.Since) <= Stale }

@@ -2,10 +2,12 @@ package status
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Hint prepares a hint about the named cluster for display. If the user has named the configuration, or it has several
@@ -87,4 +89,25 @@ func (j *judgement) testStoreHint() string {
 
 func (j *judgement) testConnectionHint() string {
 	return "to test the connection from " + j.host() + ": etcdha daemon check"
+}
+
+// KeyHint says what to do about [Observation.KeyErr].
+const KeyHint = "give the private key of one of the recipients; age-keygen -y FILE prints the recipient of a key"
+
+// quorumFirstHint is the hint for a problem that follows from the loss of quorum.
+const quorumFirstHint = "bring quorum back first"
+
+// manualRunHint returns a hint with the command that runs a job manually; see [ByHand]. While quorum is lost, that
+// command would block, so manualRunHint instead advises restoring quorum first.
+func (j *judgement) manualRunHint(job jobname.Name) string {
+	if j.QuorumLost(j.now) {
+		return quorumFirstHint
+	}
+	return ByHand(job)
+}
+
+// ByHand returns a hint that names the command for running a job manually while the daemon is running. The hint is a
+// sentence fragment.
+func ByHand(job jobname.Name) string {
+	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("etcdha daemon --once %s, with the daemon's --config, runs the job now", job))
 }
