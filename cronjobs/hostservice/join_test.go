@@ -56,14 +56,14 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 		receiver := to.create(t) // its files are the older ones
 		in, err := from.pack(t)
 		expect.NoError(t, err)
-		equal(t, "sent files", slices.Sorted(maps.Keys(in.Files)), []string{"config.yaml", "node-key", retiredName})
+		expect.Equal(t, "sent files", slices.Sorted(maps.Keys(in.Files)), []string{"config.yaml", "node-key", retiredName})
 		return receiver.planJoin(t.Context(), in)
 	}
 	first, replaced := installed{endpoint, recovery, node, ""}, installed{endpoint, other, node, "\ufeff" + recovery.recipient}
 
 	changes, err := send(first, first)
 	expect.NoError(t, err)
-	equal(t, "changes", len(changes), 0)
+	expect.Equal(t, "changes", len(changes), 0)
 	_, err = send(installed{endpoint, other, node, ""}, first)
 	expect.Contains(t, err, "no longer be encrypted to "+recovery.recipient)
 	_, err = send(replaced, first)
@@ -74,7 +74,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 	changes, err = send(installed{endpoint, recovery, other, ""}, first)
 	expect.NoError(t, err)
 	expect.Contains(t, string(changes[0].new), privateKeys.FindString(node.content), privateKeys.FindString(other.content))
-	equal(t, "last file", filepath.Base(changes[1].name), "config.yaml")
+	expect.Equal(t, "last file", filepath.Base(changes[1].name), "config.yaml")
 
 	in, err := first.pack(t)
 	expect.NoError(t, err)
@@ -103,7 +103,7 @@ func TestAFailedRestartIsUndone(t *testing.T) {
 		s := newInstaller(t, "")
 		err := s.restartOrUndo(t.Context(), []change{{name: "added"}, {name: "unwritten"}, {name: "changed", old: []byte("old")}})
 		expect.Contains(t, err, "systemctl restart")
-		equal(t, "files", filesHere(t), map[string]string{"changed": "old", "calls": "enable restart daemon-reload " + want})
+		expect.Equal(t, "files", filesHere(t), map[string]string{"changed": "old", "calls": "enable restart daemon-reload " + want})
 	}
 }
 

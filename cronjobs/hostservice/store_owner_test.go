@@ -32,7 +32,7 @@ func TestTakeoverChangesEachDirectoryAfterItsContent(t *testing.T) {
 
 	names, err := over.plan()
 	expect.NoError(t, err)
-	equal(t, "names", names, []string{
+	expect.Equal(t, "names", names, []string{
 		"storage-check/1", "storage-check", "default/jobs/1", "default/jobs",
 		lineageDir + "/snapshots/1/db", lineageDir + "/snapshots/1", lineageDir + "/snapshots", lineageDir, "default", ".",
 	})
@@ -52,7 +52,7 @@ func TestTakeoverRefusesWhatRootDidNotSave(t *testing.T) {
 
 			_, err := over.run()
 			expect.Contains(t, err, want)
-			equal(t, "is refused as unsafe", errors.Is(err, fail.ErrUnsafe), true)
+			expect.Equal(t, "is refused as unsafe", errors.Is(err, fail.ErrUnsafe), true)
 		})
 	}
 }
@@ -63,7 +63,7 @@ func TestTakeoverLeavesASharedDirectoryAlone(t *testing.T) {
 
 	changed, err := over.run()
 	expect.NoError(t, err)
-	equal(t, "changed", changed, false)
+	expect.Equal(t, "changed", changed, false)
 }
 
 func TestInterruptedTakeoverCanBeRepeated(t *testing.T) {
@@ -79,6 +79,6 @@ func TestInterruptedTakeoverCanBeRepeated(t *testing.T) {
 	for _, name := range []string{".", "default/jobs", lineageDir + "/snapshots/1/db"} {
 		info, err := os.Stat(name)
 		expect.NoError(t, err)
-		equal(t, "owner of "+name, ownerOf(info), over.uid)
+		expect.Equal(t, "owner of "+name, ownerOf(info), over.uid)
 	}
 }

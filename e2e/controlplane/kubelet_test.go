@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/yaml"
 
@@ -232,7 +233,7 @@ func (w *worker) prepare(c container) (*exec.Cmd, *os.File, error) {
 // program returns the path of a program that an image would contain.
 func program(name string) string {
 	for _, dir := range []string{"kubernetes", "etcd37", "."} {
-		if path := filepath.Join(bin, dir, name); !filepath.IsAbs(name) && exists(path) {
+		if path := filepath.Join(bin, dir, name); !filepath.IsAbs(name) && fileutil.Exist(path) {
 			return path
 		}
 	}
@@ -240,9 +241,4 @@ func program(name string) string {
 		return path
 	}
 	return name
-}
-
-func exists(file string) bool {
-	_, err := os.Stat(file)
-	return err == nil
 }

@@ -39,19 +39,19 @@ func TestHostMovesToANewAddress(t *testing.T) {
 			outdated, move.Certificates[i].Issued = append(outdated, c.CertFile), do(m, provision.Sign, c)
 		}
 		slices.Sort(outdated)
-		expectEqual(t, "outdated", outdated, []string{pki + "/peer.crt", pki + "/server.crt", kubePKI + "/apiserver.crt"})
+		expect.Equal(t, "outdated", outdated, []string{pki + "/peer.crt", pki + "/server.crt", kubePKI + "/apiserver.crt"})
 		do(m, provision.Readdress, move)
 
 		for name, text := range files {
-			expectEqual(t, name, read(t, name), strings.ReplaceAll(text, ownAddress, otherAddress))
+			expect.Equal(t, name, read(t, name), strings.ReplaceAll(text, ownAddress, otherAddress))
 		}
 		peer := leafOf(t, pki+"/peer")
-		expectEqual(t, "subject", peer.Subject.String(), "CN=m1,O=example")
+		expect.Equal(t, "subject", peer.Subject.String(), "CN=m1,O=example")
 		expect.Contains(t, peer.DNSNames, "m1.example.org")
 		expect.Contains(t, peer.IPAddresses, otherAddress)
 		expect.Contains(t, leafOf(t, kubePKI+"/apiserver").IPAddresses, otherAddress, "10.96.0.1")
-		expectEqual(t, "commands", m.commands(), []string{"systemctl restart --no-block kubelet"})
-		expectEqual(t, "outdated afterwards", do(m, provision.FindOutdated, move.Moves), nil)
-		expectEqual(t, "URLs", move.Moves.ApplyAll([]string{peerURL}), []string{otherPeerURL})
+		expect.Equal(t, "commands", m.commands(), []string{"systemctl restart --no-block kubelet"})
+		expect.Equal(t, "outdated afterwards", do(m, provision.FindOutdated, move.Moves), nil)
+		expect.Equal(t, "URLs", move.Moves.ApplyAll([]string{peerURL}), []string{otherPeerURL})
 	})
 }

@@ -26,7 +26,7 @@ type stage struct{ IsApplied, IsOpen, HasProcess bool }
 func expectStage(m *machine, c provision.Change, want stage) {
 	m.t.Helper()
 	p := do(m, provision.PlanChange, c)
-	expectEqual(m.t, "stage of the change", stage{p.IsApplied, p.IsOpen, p.HasProcess}, want)
+	expect.Equal(m.t, "stage of the change", stage{p.IsApplied, p.IsOpen, p.HasProcess}, want)
 }
 
 func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
@@ -36,27 +36,27 @@ func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
 		c.Line, c.Flags = "run: restart", " --set new"
 
 		plan := do(m, provision.PlanChange, c)
-		expectEqual(t, "files", plan.Files, []string{host.UnitFile})
+		expect.Equal(t, "files", plan.Files, []string{host.UnitFile})
 		expect.Contains(t, plan.Flags, quotaFlag, "--name=m1")
 		expect.Contains(t, plan.OldVersion, "3.7.")
-		expectEqual(t, "unit after the plan", read(t, host.UnitFile), before)
+		expect.Equal(t, "unit after the plan", read(t, host.UnitFile), before)
 		refusal(m, provision.ConfirmChange, c, "etcd does not run with the change")
 
 		do(m, provision.ApplyChange, c)
-		expectEqual(t, "quota", m1.quota(), largerQuota)
+		expect.Equal(t, "quota", m1.quota(), largerQuota)
 		expectStage(m, c, stage{IsApplied: true, IsOpen: true, HasProcess: true})
 
 		// The command is interrupted here, and repeated.
 		work := do(m, provision.Look, peerURL).Unfinished[0]
-		expectEqual(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
+		expect.Equal(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
 		restarted := m1.pid()
 		do(m, provision.ApplyChange, c)
-		expectEqual(t, "has an apiserver", do(m, provision.ConfirmChange, c), false)
+		expect.Equal(t, "has an apiserver", do(m, provision.ConfirmChange, c), false)
 		expectStage(m, c, stage{IsApplied: true, HasProcess: true})
 
 		do(m, provision.UndoChange, c) // a confirmed change stays
 		expect.Contains(t, read(t, host.UnitFile), quotaFlag)
-		expectEqual(t, "process", m1.pid(), restarted)
+		expect.Equal(t, "process", m1.pid(), restarted)
 	})
 }
 
@@ -68,7 +68,7 @@ func TestNoticeOutlastsTheChangeOfItsHost(t *testing.T) {
 		expectLines := func() {
 			t.Helper()
 			work := do(m, provision.Look, peerURL).Unfinished[0]
-			expectEqual(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
+			expect.Equal(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
 		}
 
 		do(m, provision.PostNotice, provision.Notice{Change: c, IsDue: true})
@@ -77,15 +77,15 @@ func TestNoticeOutlastsTheChangeOfItsHost(t *testing.T) {
 
 		c.IsUneven = true // a continuing command finds the earlier members changed
 		do(m, provision.ApplyChange, c)
-		expectEqual(t, "is open", do(m, provision.PostNotice, provision.Notice{Change: c, IsDue: true}).IsOpen, true)
+		expect.Equal(t, "is open", do(m, provision.PostNotice, provision.Notice{Change: c, IsDue: true}).IsOpen, true)
 		expectLines()
 
 		do(m, provision.UndoChange, c)
-		expectEqual(t, "quota", m1.quota(), defaultQuota)
+		expect.Equal(t, "quota", m1.quota(), defaultQuota)
 		expectLines()
 
 		do(m, provision.RemoveNotice, none)
-		expectEqual(t, "unfinished work", len(do(m, provision.Look, peerURL).Unfinished), 0)
+		expect.Equal(t, "unfinished work", len(do(m, provision.Look, peerURL).Unfinished), 0)
 	})
 }
 
@@ -98,11 +98,11 @@ func TestRepeatedChangeIsUndoneToTheOriginalFiles(t *testing.T) {
 		expectStage(m, c, stage{IsOpen: true})
 
 		do(m, provision.ApplyChange, c)
-		expectEqual(t, "quota", m1.quota(), largerQuota)
+		expect.Equal(t, "quota", m1.quota(), largerQuota)
 
 		do(m, provision.UndoChange, c)
-		expectEqual(t, "unit", read(t, host.UnitFile), before)
-		expectEqual(t, "quota afterwards", m1.quota(), defaultQuota)
+		expect.Equal(t, "unit", read(t, host.UnitFile), before)
+		expect.Equal(t, "quota afterwards", m1.quota(), defaultQuota)
 		expectStage(m, c, stage{HasProcess: true})
 	})
 }
@@ -116,12 +116,12 @@ func TestSettingThatKeepsEtcdDownIsUndone(t *testing.T) {
 		c := m1.change(map[string]string{"heartbeat-interval": "90"}) // only a start compares it with the election timeout
 		expectStage(m, c, stage{HasProcess: true})
 		err := errorOf(m, provision.ApplyChange, c, "--heartbeat-interval[90ms]")
-		expectEqual(t, "etcd exits", errors.Is(err, host.ErrExits), true)
+		expect.Equal(t, "etcd exits", errors.Is(err, host.ErrExits), true)
 		expectStage(m, c, stage{IsOpen: true})
 
 		do(m, provision.UndoChange, c)
 		m1.await()
-		expectEqual(t, "unit", read(t, host.UnitFile), before)
+		expect.Equal(t, "unit", read(t, host.UnitFile), before)
 	})
 }
 
@@ -134,7 +134,7 @@ func TestUndoKeepsAnEditByHand(t *testing.T) {
 		write(t, host.UnitFile, edited)
 
 		do(m, provision.UndoChange, c)
-		expectEqual(t, "unit", read(t, host.UnitFile), edited)
+		expect.Equal(t, "unit", read(t, host.UnitFile), edited)
 	})
 }
 
@@ -145,12 +145,12 @@ func TestPlainRestartHappensOnceForACommand(t *testing.T) {
 		do(m, provision.ApplyChange, c)
 		m1.await()
 		second := m1.pid()
-		expectEqual(t, "has restarted", second != first, true)
+		expect.Equal(t, "has restarted", second != first, true)
 		refusal(m, provision.UndoChange, c, "it has no file to put back")
 		do(m, provision.ConfirmChange, c)
 
 		do(m, provision.ApplyChange, c)
-		expectEqual(t, "process after a repeated command", m1.pid(), second)
+		expect.Equal(t, "process after a repeated command", m1.pid(), second)
 
 		do(m, provision.ForgetChange, none)
 		expectStage(m, c, stage{HasProcess: true})
@@ -175,20 +175,20 @@ func TestUpgradeReplacesTheProgramAndIsUndone(t *testing.T) {
 
 		do(m, provision.ApplyChange, c)
 		m1.await()
-		expectEqual(t, "is new: installed, running, previous",
+		expect.Equal(t, "is new: installed, running, previous",
 			[]bool{isNew(provision.Program), isNew(running()), isNew(provision.Program + ".previous")}, []bool{true, true, false})
 		expectStage(m, c, stage{IsApplied: true, IsOpen: true, HasProcess: true})
 
 		do(m, provision.UndoChange, c)
 		m1.await()
-		expectEqual(t, "is new: installed, running", []bool{isNew(provision.Program), isNew(running())}, []bool{false, false})
+		expect.Equal(t, "is new: installed, running", []bool{isNew(provision.Program), isNew(running())}, []bool{false, false})
 	})
 }
 
 func TestArchiveIsNotStagedAsEtcd(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		_, err := provision.StageEtcd.On(t.Context(), m, "")
-		expectEqual(t, "is missing", errors.Is(err, os.ErrNotExist), true)
+		expect.Equal(t, "is missing", errors.Is(err, os.ErrNotExist), true)
 
 		write(t, provision.Etcd{}.StagedProgram(), "\x1f\x8b")
 		expect.Contains(t, fail.Hint(errorOf(m, provision.StageEtcd, "", "the new etcd does not run")), "pass the unpacked etcd")

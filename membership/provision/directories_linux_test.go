@@ -42,7 +42,7 @@ func (m *machine) expectChowned(want ...string) {
 	}
 
 	slices.Sort(got)
-	expectEqual(m.t, "directories of the user", got, want)
+	expect.Equal(m.t, "directories of the user", got, want)
 }
 
 func TestNewMemberGetsItsLostDirectories(t *testing.T) {

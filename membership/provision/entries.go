@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -60,7 +62,7 @@ func (e Entry) create(suffix string) error {
 		return e.editInPlace(suffix)
 	case e.Content != nil:
 		return e.replace(suffix)
-	case exists(e.Path):
+	case fileutil.Exist(e.Path):
 		return os.Chmod(e.Path, e.Mode)
 	case !e.Mode.IsDir():
 		return writeFile(e.Path, nil, e.Mode)
@@ -123,7 +125,7 @@ func (e Entry) replace(suffix string) error {
 
 // keepOriginal renames an existing file by appending originalSuffix, and adds the file's name to the list of written files.
 func keepOriginal(name string, list []string, suffix string) error {
-	if exists(name) {
+	if fileutil.Exist(name) {
 		if err := setAside(suffix, name+originalSuffix); err != nil {
 			return err
 		}

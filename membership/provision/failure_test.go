@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -117,7 +118,7 @@ func TestPendingProgramIsRemovedEvenAfterAFailure(t *testing.T) {
 	sum, err := sumOf("etcd.new")
 	expect.NoError(t, err)
 	expect.Contains(t, Member{Setup: Setup{Binary: "lost/etcd"}, ProgramSum: sum}.installProgram(t.Context(), ".old"), "mkdir lost")
-	if exists("etcd.new") {
+	if fileutil.Exist("etcd.new") {
 		t.Error("the copy is still there")
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -116,8 +118,8 @@ func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) 
 	r.Name, _ = os.Hostname()
 	r.NodeName, _ = host.NodeName()
 
-	r.HasSystemd = exists("/run/systemd/system")
-	r.IsNode = exists(host.KubeletKubeconfig)
+	r.HasSystemd = fileutil.Exist("/run/systemd/system")
+	r.IsNode = fileutil.Exist(host.KubeletKubeconfig)
 	r.RunsStaticPods = staticpod.IsWatched(os.DirFS("/")) && !host.IsStopped(ctx, "kubelet")
 	if f := host.FindAPIServer(); f != nil {
 		r.Servers = f.Servers

@@ -14,17 +14,17 @@ import (
 func TestLookReportsTheMemberOfAHost(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		empty := do(m, provision.Look, otherPeerURL)
-		expectEqual(t, "name", empty.Name, hostName)
-		expectEqual(t, "peer URLs", empty.PeerURLs, []string{peerURL})
-		expectEqual(t, "file of an empty host", empty.Etcd.File, "")
+		expect.Equal(t, "name", empty.Name, hostName)
+		expect.Equal(t, "peer URLs", empty.PeerURLs, []string{peerURL})
+		expect.Equal(t, "file of an empty host", empty.Etcd.File, "")
 		expect.Contains(t, empty.Addresses, ownAddress, otherAddress)
 
 		m1 := m.startEtcd()
 		r := do(m, provision.Look, otherPeerURL)
-		expectEqual(t, "file and program", []string{r.Etcd.File, r.Etcd.Program}, []string{host.UnitFile, provision.Program})
-		expectEqual(t, "owner", r.Etcd.Owner, m1.owner)
-		expectEqual(t, "flags", etcdflags.Map(r.Etcd.Flags), etcdflags.Map(flagsOf("m1", ownAddress)))
-		expectEqual(t, "has systemd, needs a guard, is a pod, is a node",
+		expect.Equal(t, "file and program", []string{r.Etcd.File, r.Etcd.Program}, []string{host.UnitFile, provision.Program})
+		expect.Equal(t, "owner", r.Etcd.Owner, m1.owner)
+		expect.Equal(t, "flags", etcdflags.Map(r.Etcd.Flags), etcdflags.Map(flagsOf("m1", ownAddress)))
+		expect.Equal(t, "has systemd, needs a guard, is a pod, is a node",
 			[]bool{r.HasSystemd, r.Etcd.NeedsGuard, r.Etcd.IsPod, r.IsNode}, []bool{true, true, false, false})
 		expect.Contains(t, r.CAKeys, pki+"/ca.key")
 
@@ -32,7 +32,7 @@ func TestLookReportsTheMemberOfAHost(t *testing.T) {
 		_, err := m1.Defragment(t.Context(), clientURL) // it commits the db
 		expect.NoError(t, err)
 		m.systemctl("stop etcd")
-		expectEqual(t, "members in the db", do(m, provision.ListMembers, none), []membership.Listed{want})
+		expect.Equal(t, "members in the db", do(m, provision.ListMembers, none), []membership.Listed{want})
 	})
 }
 
@@ -47,8 +47,8 @@ func TestLookReportsAControlPlaneNode(t *testing.T) {
 
 		r := do(m, provision.Look, otherPeerURL)
 		expect.Contains(t, r.Kubeadm, "1.34.1")
-		expectEqual(t, "servers", r.Servers, []string{clientURL})
-		expectEqual(t, "is a node, runs static pods, is stacked, is a pod",
+		expect.Equal(t, "servers", r.Servers, []string{clientURL})
+		expect.Equal(t, "is a node, runs static pods, is stacked, is a pod",
 			[]bool{r.IsNode, r.RunsStaticPods, r.IsStacked, r.Etcd.IsPod}, []bool{true, true, true, true})
 	})
 }

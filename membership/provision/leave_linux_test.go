@@ -18,10 +18,10 @@ func TestRetiredUnitIsRenamedWithItsDropIns(t *testing.T) {
 		write(t, host.UnitFile+".d/site.conf", "[Service]\nUser=etcd\n")
 
 		do(m, provision.Retire, false)
-		expectEqual(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
+		expect.Equal(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
 		do(m, provision.Retire, false) // the command is repeated
 		expectGone(t, host.UnitFile, host.UnitFile+".d")
-		expectEqual(t, "unit", readSetAside(t, host.UnitFile), unit)
+		expect.Equal(t, "unit", readSetAside(t, host.UnitFile), unit)
 		expect.Contains(t, readSetAside(t, host.UnitFile+".d", "site.conf"), "User=etcd")
 	})
 }
@@ -45,8 +45,8 @@ func TestANewMemberIsTakenBackToTheFilesOfItsHost(t *testing.T) {
 		do(m, provision.Retire, true)
 		do(m, provision.Retire, true)
 		expectGone(t, host.UnitFile)
-		expectEqual(t, "files", read(t, settings)+read(t, own), "of the package[Service]\nNice=5\n")
-		expectEqual(t, "set aside", readSetAside(t, settings), "ETCD_NAME=m2")
+		expect.Equal(t, "files", read(t, settings)+read(t, own), "of the package[Service]\nNice=5\n")
+		expect.Equal(t, "set aside", readSetAside(t, settings), "ETCD_NAME=m2")
 	})
 }
 
@@ -57,8 +57,8 @@ func TestRetiredManifestIsRenamed(t *testing.T) {
 		write(t, stopped, manifest)
 
 		do(m, provision.Retire, false)
-		expectEqual(t, "manifest", readSetAside(t, stopped), manifest)
-		expectEqual(t, "etcd of the host", do(m, provision.Look, otherPeerURL).Etcd.File, "")
+		expect.Equal(t, "manifest", readSetAside(t, stopped), manifest)
+		expect.Equal(t, "etcd of the host", do(m, provision.Look, otherPeerURL).Etcd.File, "")
 	})
 }
 
@@ -72,10 +72,10 @@ func TestRetiredUnitOfAPackageCannotBootstrap(t *testing.T) {
 
 		do(m, provision.Retire, false)
 		expect.Contains(t, m.commands(), "systemctl daemon-reload")
-		expectEqual(t, "unit", read(t, packaged), unit)
+		expect.Equal(t, "unit", read(t, packaged), unit)
 		flags := etcdflags.Map(do(m, provision.Look, otherPeerURL).Etcd.Flags)
-		expectEqual(t, "state", flags["initial-cluster-state"], "existing")
-		expectEqual(t, "cluster", flags["initial-cluster"], "m1="+peerURL)
+		expect.Equal(t, "state", flags["initial-cluster-state"], "existing")
+		expect.Equal(t, "cluster", flags["initial-cluster"], "m1="+peerURL)
 	})
 }
 
@@ -83,13 +83,13 @@ func TestServiceOfALeavingHostIsStoppedOnce(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m.Service.Clusters = 1
 		m.startUnit("etcdha", idleUnit)
-		expectEqual(t, "has the service", do(m, provision.Look, otherPeerURL).HasService, true)
+		expect.Equal(t, "has the service", do(m, provision.Look, otherPeerURL).HasService, true)
 		m.commands()
 
 		do(m, provision.StopService, none)
 		do(m, provision.StopService, none)
-		expectEqual(t, "commands", m.commands(), []string{"systemctl disable --now etcdha"})
-		expectEqual(t, "has the service afterwards", do(m, provision.Look, otherPeerURL).HasService, false)
+		expect.Equal(t, "commands", m.commands(), []string{"systemctl disable --now etcdha"})
+		expect.Equal(t, "has the service afterwards", do(m, provision.Look, otherPeerURL).HasService, false)
 	})
 }
 
@@ -105,13 +105,13 @@ func TestSecretsAreDeletedOnlyIfAnotherHostHasThem(t *testing.T) {
 		write(t, "/etc/other/keys/backup.key", "another key")
 
 		kept := do(m, provision.DeleteSecrets, do(&other, provision.Look, otherPeerURL).Secrets)
-		expectEqual(t, "kept", kept, []string{key})
-		expectEqual(t, "key", read(t, key), "the only key")
-		expectEqual(t, "configuration", read(t, serviceConfig), "clusters: []")
+		expect.Equal(t, "kept", kept, []string{key})
+		expect.Equal(t, "key", read(t, key), "the only key")
+		expect.Equal(t, "configuration", read(t, serviceConfig), "clusters: []")
 		expectGone(t, password)
 
 		expect.NoError(t, os.Link(key, "/etc/other/keys/copy.key"))
-		expectEqual(t, "kept after a copy", do(m, provision.DeleteSecrets, do(&other, provision.Look, otherPeerURL).Secrets), nil)
+		expect.Equal(t, "kept after a copy", do(m, provision.DeleteSecrets, do(&other, provision.Look, otherPeerURL).Secrets), nil)
 		expectGone(t, "/etc/etcdha")
 	})
 }
@@ -124,7 +124,7 @@ func TestServiceGetsTheNewEndpoints(t *testing.T) {
 			return true, nil
 		}
 		want := provision.Endpoints{Removed: []string{clientURL}, Current: []string{"https://" + otherAddress + ":2379"}}
-		expectEqual(t, "has changed", do(m, provision.SetEndpoints, want), true)
-		expectEqual(t, "endpoints", got, want)
+		expect.Equal(t, "has changed", do(m, provision.SetEndpoints, want), true)
+		expect.Equal(t, "endpoints", got, want)
 	})
 }

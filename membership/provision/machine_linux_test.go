@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -127,15 +127,10 @@ func readSetAside(t *testing.T, name string, below ...string) string {
 	return read(t, filepath.Join(append(found, below...)...))
 }
 
-func exists(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil
-}
-
 func expectGone(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if exists(name) {
+		if fileutil.Exist(name) {
 			t.Errorf("%s exists", name)
 		}
 	}
@@ -147,12 +142,5 @@ func expectMode(t *testing.T, name string, want fs.FileMode) {
 	expect.NoError(t, err)
 	if got := info.Mode().Perm(); got != want {
 		t.Errorf("%s has the mode %v, want %v", name, got, want)
-	}
-}
-
-func expectEqual[T any](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", what, diff)
 	}
 }

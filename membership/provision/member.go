@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -57,7 +59,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	files := datadir.In(data)
 	files.WAL = cmp.Or(wal, files.WAL)
 	owner, _ := files.Owner()
-	needs.HasOldData = exists(files.DB)
+	needs.HasOldData = fileutil.Exist(files.DB)
 	isUnfinished := owner == datadir.Owner{} && localEtcd().IsForCluster() && len(m.Replaces) > 0
 	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
 		return needs, errOtherData(data)
@@ -111,12 +113,12 @@ func (m Member) listChanges(ctx context.Context, needs *Needs) {
 	}
 
 	needs.Keys = slices.DeleteFunc(m.keysForUser(ctx), func(key string) bool { return slices.Contains(replaced, key) })
-	needs.Occupied = slices.DeleteFunc(replaced, func(name string) bool { return !exists(name) })
+	needs.Occupied = slices.DeleteFunc(replaced, func(name string) bool { return !fileutil.Exist(name) })
 }
 
 func (m Member) missingShared() (names []string) {
 	for name := range m.Shared {
-		if !exists(name) {
+		if !fileutil.Exist(name) {
 			names = append(names, name)
 		}
 	}
@@ -140,7 +142,7 @@ func (*Local) placeEtcd(_ context.Context, like string) (string, error) {
 
 // checkDiskSpace returns an error if dir lacks the space for a db of dbSize bytes and its WAL. dir need not exist yet.
 func checkDiskSpace(ctx context.Context, dir string, dbSize int64) error {
-	for !exists(dir) && dir != filepath.Dir(dir) {
+	for !fileutil.Exist(dir) && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
 
@@ -163,7 +165,7 @@ func (m Member) checkFiles() error {
 	}
 
 	for _, option := range etcdflags.Values(m.Flags, "auth-token") {
-		if _, file, isKey := strings.Cut(option, "-key="); isKey && !exists(file) {
+		if _, file, isKey := strings.Cut(option, "-key="); isKey && !fileutil.Exist(file) {
 			return fail.WithHint(fmt.Errorf("%s is missing, which --auth-token needs", file), "copy it from the host of another member")
 		}
 	}

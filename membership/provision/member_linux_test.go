@@ -35,8 +35,8 @@ func TestNewMemberGetsItsFilesAndJoins(t *testing.T) {
 		plan := do(m, provision.PlanSetup, provision.Newcomer{Name: "m2", PeerURLs: []string{otherPeerURL}, Model: model})
 		m2 := model.MemberWith(plan.Setup, []string{"m2", otherAddress}, []string{"m1", ownAddress})
 		needs := do(m, provision.Check, m2)
-		expectEqual(t, "needs the program", needs.Program, true)
-		expectEqual(t, "missing certificates", slices.Sorted(maps.Keys(needs.Certificates)),
+		expect.Equal(t, "needs the program", needs.Program, true)
+		expect.Equal(t, "missing certificates", slices.Sorted(maps.Keys(needs.Certificates)),
 			[]string{"/etc/etcd/m2/healthcheck-client.crt", "/etc/etcd/m2/peer.crt", "/etc/etcd/m2/server.crt"})
 		for i := range m2.Certificates {
 			c := &m2.Certificates[i]
@@ -46,15 +46,15 @@ func TestNewMemberGetsItsFilesAndJoins(t *testing.T) {
 		m.commands()
 		do(m, provision.Install, m2)
 
-		expectEqual(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
-		expectEqual(t, "unit", read(t, host.UnitFile), strings.Replace(unitOf(flagsOf("m2", otherAddress)),
+		expect.Equal(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
+		expect.Equal(t, "unit", read(t, host.UnitFile), strings.Replace(unitOf(flagsOf("m2", otherAddress)),
 			"m2="+otherPeerURL, "m2="+otherPeerURL+" --initial-cluster-state=existing", 1))
-		expectEqual(t, "CA", read(t, "/etc/etcd/m2/ca.crt"), read(t, m1.ca.File))
+		expect.Equal(t, "CA", read(t, "/etc/etcd/m2/ca.crt"), read(t, m1.ca.File))
 		expectGone(t, "/etc/etcd/m2/ca.key", "/etc/etcd/m2/peer.key.new", provision.PendingProgram)
 		expectMode(t, "/etc/etcd/m2/peer.key", 0o600)
 		expectMode(t, "/var/lib/m2", 0o700)
 		expectCertificatesOfM2(t, m1.ca.Pool)
-		expectEqual(t, "needs afterwards", do(m, provision.Check, m2), provision.Needs{Certificates: map[string]string{}})
+		expect.Equal(t, "needs afterwards", do(m, provision.Check, m2), provision.Needs{Certificates: map[string]string{}})
 
 		_, err := m1.MemberAddAsLearner(t.Context(), []string{otherPeerURL})
 		expect.NoError(t, err)
@@ -72,13 +72,13 @@ func expectCertificatesOfM2(t *testing.T, cas *x509.CertPool) {
 		c := leafOf(t, "/etc/etcd/m2/"+name)
 		_, err := c.Verify(x509.VerifyOptions{Roots: cas})
 		expect.NoError(t, err)
-		expectEqual(t, "subject", c.Subject.String(), "CN=m2,O=example")
-		expectEqual(t, "names", fmt.Sprint(c.DNSNames, c.IPAddresses), "[etcd.example.org localhost m2] [127.0.0.1 192.0.2.2 ::1]")
-		expectEqual(t, "validity", time.Until(c.NotAfter).Round(day), 30*day)
+		expect.Equal(t, "subject", c.Subject.String(), "CN=m2,O=example")
+		expect.Equal(t, "names", fmt.Sprint(c.DNSNames, c.IPAddresses), "[etcd.example.org localhost m2] [127.0.0.1 192.0.2.2 ::1]")
+		expect.Equal(t, "validity", time.Until(c.NotAfter).Round(day), 30*day)
 	}
 	client := leafOf(t, "/etc/etcd/m2/healthcheck-client")
-	expectEqual(t, "client", fmt.Sprint(client.Subject, client.DNSNames, client.IPAddresses), "CN=healthcheck-client [] []")
-	expectEqual(t, "usage of the client", client.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
+	expect.Equal(t, "client", fmt.Sprint(client.Subject, client.DNSNames, client.IPAddresses), "CN=healthcheck-client [] []")
+	expect.Equal(t, "usage of the client", client.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
 }
 
 func TestModelHasItsFilesButNoKeys(t *testing.T) {
@@ -88,8 +88,8 @@ func TestModelHasItsFilesButNoKeys(t *testing.T) {
 		write(t, pki+"/peer.crt", read(t, pki+"/peer.key")+certificate)
 
 		model := do(m, provision.Describe, m1.owner)
-		expectEqual(t, "unit", string(model.Setup.Files[len(model.Setup.Files)-1].Content), read(t, host.UnitFile))
-		expectEqual(t, "peer certificate", string(model.Public["peer-cert-file"]), certificate)
+		expect.Equal(t, "unit", string(model.Setup.Files[len(model.Setup.Files)-1].Content), read(t, host.UnitFile))
+		expect.Equal(t, "peer certificate", string(model.Public["peer-cert-file"]), certificate)
 		expect.Contains(t, model.Flags, flagsOf("m1", ownAddress)...)
 
 		m.systemctl("stop etcd")
@@ -103,8 +103,8 @@ func TestUnitThatNamesEtcdWithoutAPathIsCopied(t *testing.T) {
 		write(t, host.UnitFile, "[Service]\nExecStart=etcd --data-dir /var/lib/m1\n")
 
 		model := do(m, provision.Describe, m1.owner)
-		expectEqual(t, "unit", model.Setup.Path, host.UnitFile)
-		expectEqual(t, "binary", model.Setup.Binary, provision.Program)
+		expect.Equal(t, "unit", model.Setup.Path, host.UnitFile)
+		expect.Equal(t, "binary", model.Setup.Binary, provision.Program)
 	})
 }
 
@@ -115,10 +115,10 @@ func TestOnlyAHostWithTheKeyOfTheCASigns(t *testing.T) {
 			KeyFile: "/etc/etcd/m2/peer.key", Like: []byte(read(t, pki+"/peer.crt")), CAs: []byte(read(t, ca.File)), CAFile: ca.File,
 		}
 		c.PublicKey = do(m, provision.MakeKey, c)
-		expectEqual(t, "with the key", do(m, provision.CanSign, c).IsFound, true)
+		expect.Equal(t, "with the key", do(m, provision.CanSign, c).IsFound, true)
 
 		newCA(t, "/etc/other").WriteKey(t, pki+"/ca.key")
-		expectEqual(t, "with the key of another CA", do(m, provision.CanSign, c).IsFound, false)
+		expect.Equal(t, "with the key of another CA", do(m, provision.CanSign, c).IsFound, false)
 		refusal(m, provision.Sign, c, "the key of the CA is gone")
 	})
 }
@@ -131,7 +131,7 @@ func TestCAOfThePeersSignsForClientsWithoutOne(t *testing.T) {
 			"cert-file": []byte(read(t, pki+"/server.crt")), "peer-trusted-ca-file": []byte(read(t, ca.File)),
 		}}
 		c := model.MemberWith(provision.Setup{Flags: flags}, []string{"m2"}, nil).Certificates[0]
-		expectEqual(t, "can sign", do(m, provision.CanSign, c).IsFound, true)
+		expect.Equal(t, "can sign", do(m, provision.CanSign, c).IsFound, true)
 	})
 }
 
@@ -142,13 +142,13 @@ func TestOwnUnitGetsTheSharedSettings(t *testing.T) {
 		write(t, host.UnitFile, unitOf(append(flagsOf("m2", otherAddress), "--quota-backend-bytes=2000000")))
 
 		plan := do(m, provision.PlanSetup, provision.Newcomer{Name: "m2", PeerURLs: []string{otherPeerURL}, Model: model, KeepsOwn: true})
-		expectEqual(t, "corrected", plan.Corrected, []string{"--quota-backend-bytes=3000000000"})
-		expectEqual(t, "unit", string(plan.Files[0].Content), unitOf(append(flagsOf("m2", otherAddress), "--quota-backend-bytes=3000000000")))
+		expect.Equal(t, "corrected", plan.Corrected, []string{"--quota-backend-bytes=3000000000"})
+		expect.Equal(t, "unit", string(plan.Files[0].Content), unitOf(append(flagsOf("m2", otherAddress), "--quota-backend-bytes=3000000000")))
 
 		before := read(t, host.UnitFile)
 		do(m, provision.Install, model.MemberWith(plan.Setup, nil, nil))
-		expectEqual(t, "corrected unit", read(t, host.UnitFile), string(plan.Files[0].Content))
-		expectEqual(t, "old unit", read(t, host.UnitFile+".before-etcdha"), before)
+		expect.Equal(t, "corrected unit", read(t, host.UnitFile), string(plan.Files[0].Content))
+		expect.Equal(t, "old unit", read(t, host.UnitFile+".before-etcdha"), before)
 	})
 }
 
@@ -178,7 +178,7 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 		const reload = "systemctl daemon-reload"
 
 		do(m, provision.Install, m2)
-		expectEqual(t, "commands", m.commands(), []string{
+		expect.Equal(t, "commands", m.commands(), []string{
 			"getent passwd etcd", "getent group etcd", "groupadd --system etcd",
 			"getent passwd 400", "useradd --uid=400 --system --no-create-home --shell=/sbin/nologin --gid=etcd etcd",
 			"chown etcd /etc/etcd/peer.key", reload,
@@ -186,7 +186,7 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 
 		m.program("getent", "")
 		do(m, provision.Install, m2)
-		expectEqual(t, "commands if the user exists", m.commands(),
+		expect.Equal(t, "commands if the user exists", m.commands(),
 			[]string{"getent passwd etcd", "chown etcd /etc/etcd/peer.key", reload})
 	})
 }
@@ -197,10 +197,10 @@ func TestCheckRefusesAHostOnWhichTheMemberCouldNotStart(t *testing.T) {
 		m.systemctl("stop etcd")
 		next := provision.Member{Setup: provision.Setup{Flags: flagsOf("m1", ownAddress)}}
 		err := errorOf(m, provision.Check, next, "/var/lib/m1 has the data of another etcd")
-		expectEqual(t, "is unsafe", errors.Is(err, fail.ErrUnsafe), true)
+		expect.Equal(t, "is unsafe", errors.Is(err, fail.ErrUnsafe), true)
 
 		next.Replaces = []datadir.Owner{old.owner}
-		expectEqual(t, "has old data", do(m, provision.Check, next).HasOldData, true)
+		expect.Equal(t, "has old data", do(m, provision.Check, next).HasOldData, true)
 
 		foreign, large, signing := next, next, next
 		foreign.Shared = map[string][]byte{old.ca.File: []byte(read(t, newCA(t, "/etc/other").File))}
@@ -232,7 +232,7 @@ func TestCheckNamesTheCertificatesThatWouldNotWork(t *testing.T) {
 		}
 
 		faults := do(m, provision.Check, next).Certificates
-		expectEqual(t, "fault of a sound one", faults[pki+"/peer.crt"], "")
+		expect.Equal(t, "fault of a sound one", faults[pki+"/peer.crt"], "")
 		expect.Contains(t, faults[pki+"/local.crt"], "was issued for another host")
 		expect.Contains(t, faults[pki+"/one-way.crt"], "incompatible key usage")
 		expect.Contains(t, faults[pki+"/other/peer.crt"], "unknown authority")

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -86,12 +87,12 @@ func boot(t *testing.T, etcdDir string) {
 	mount(t, "tmpfs", "/", "tmpfs", 0)
 	mount(t, "proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC)
 	for _, dir := range []string{"/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64"} { // for the shell
-		if exists(dir) {
+		if fileutil.Exist(dir) {
 			bindReadOnly(t, dir, dir)
 		}
 	}
 	for _, dir := range []string{"/lib/systemd", "/usr/lib/systemd"} { // they may have a real unit of etcd
-		if exists(dir) {
+		if fileutil.Exist(dir) {
 			mount(t, "tmpfs", dir, "tmpfs", 0)
 		}
 	}

@@ -30,11 +30,11 @@ func TestProgramGoesWhereTheFirstHostHasIt(t *testing.T) {
 			"/home/ann/go/bin/etcd": "/usr/local/bin/etcd",
 			"/tmp/go-build1/etcd":   "/usr/local/bin/etcd",
 		} {
-			expectEqual(t, "place for "+like, do(m, provision.PlaceEtcd, like), want)
+			expect.Equal(t, "place for "+like, do(m, provision.PlaceEtcd, like), want)
 		}
 
 		makeReadOnly(t, "/usr/local")
-		expectEqual(t, "place with a read-only /usr", do(m, provision.PlaceEtcd, "/usr/local/bin/etcd"), "/opt/bin/etcd")
+		expect.Equal(t, "place with a read-only /usr", do(m, provision.PlaceEtcd, "/usr/local/bin/etcd"), "/opt/bin/etcd")
 		copied := provision.Member{Setup: provision.Setup{Binary: provision.Program}, ProgramSum: "sum"}
 		refusal(m, provision.Check, copied, "cannot install etcd as /usr/local/bin/etcd: the file system is read-only")
 
@@ -56,9 +56,9 @@ func TestMemberBehindNATListensAtItsOwnAddress(t *testing.T) {
 			n.Model.Running = flags
 
 			settings := etcdflags.Map(do(m, provision.PlanSetup, n).Flags)
-			expectEqual(t, "listens at", settings["listen-peer-urls"], "https://"+ownAddress+":2380")
-			expectEqual(t, "advertises to peers", settings["initial-advertise-peer-urls"], public+":2380")
-			expectEqual(t, "advertises to clients", settings["advertise-client-urls"], public+":2379")
+			expect.Equal(t, "listens at", settings["listen-peer-urls"], "https://"+ownAddress+":2380")
+			expect.Equal(t, "advertises to peers", settings["initial-advertise-peer-urls"], public+":2380")
+			expect.Equal(t, "advertises to clients", settings["advertise-client-urls"], public+":2379")
 		}
 	})
 }
@@ -76,7 +76,7 @@ func TestGeneratedUnitNamesOnlyAccountsThatCanBeCreated(t *testing.T) {
 		{provision.Model{User: "1001", Group: "1001", Image: "etcd:3.7"}, [2]string{"", ""}},
 	} {
 		user, group := c.model.AccountsForUnit()
-		expectEqual(t, "accounts for "+c.model.User+":"+c.model.Group, [2]string{user, group}, c.want)
+		expect.Equal(t, "accounts for "+c.model.User+":"+c.model.Group, [2]string{user, group}, c.want)
 	}
 }
 
@@ -100,12 +100,12 @@ func TestServiceOfANewHostGetsItsClientCertificate(t *testing.T) {
 			t.Fatalf("the new host needs %d certificates, want only the one of this cluster that is no secret of the service", len(needed))
 		}
 		c := needed[0]
-		expectEqual(t, "file", c.CertFile, "/etc/clients/backup.crt")
-		expectEqual(t, "is optional", c.IsOptional, false)
+		expect.Equal(t, "file", c.CertFile, "/etc/clients/backup.crt")
+		expect.Equal(t, "is optional", c.IsOptional, false)
 
 		c.PublicKey = do(m, provision.MakeKey, c)
 		issued := textfile.Certificates(do(m, provision.Sign, c))[0]
 		expect.NoError(t, issued.CheckSignatureFrom(textfile.Certificates(c.CAs)[0]))
-		expectEqual(t, "usages", issued.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
+		expect.Equal(t, "usages", issued.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
 	})
 }

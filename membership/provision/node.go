@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/node/cri"
@@ -156,7 +157,7 @@ func (j Join) configuration(patches string) ([]byte, error) {
 		"controlPlane":     object{"certificateKey": j.CertificateKey, "localAPIEndpoint": endpoint},
 		"nodeRegistration": kubeadm.Registration(j.Name, socket, j.DataDir, ignored...),
 	}
-	if exists(patches) {
+	if fileutil.Exist(patches) {
 		config["patches"] = object{"directory": patches}
 	}
 

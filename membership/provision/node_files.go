@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
@@ -123,7 +125,7 @@ func (f NodeFile) install(suffix string) error {
 // makeParents creates the missing parent directories of the file. It does not change existing directories.
 func (f NodeFile) makeParents() error {
 	for _, dir := range slices.Sorted(maps.Keys(f.Parents)) {
-		if exists(dir) {
+		if fileutil.Exist(dir) {
 			continue
 		}
 

@@ -56,23 +56,24 @@ func TestNewNodeGetsTheFilesThatKubeadmDoesNotMake(t *testing.T) {
 		}
 		request := join
 		request.Node = describeCustomNode(t, m)
-		expectEqual(t, "files", pathsOf(request.Files), slices.Concat(shared, []string{own}))
-		expectEqual(t, "omitted", request.Omitted, []string{"/etc/lost.key: missing here"})
+		expect.Equal(t, "files", pathsOf(request.Files), slices.Concat(shared, []string{own}))
+		expect.Equal(t, "omitted", request.Omitted, []string{"/etc/lost.key: missing here"})
 
 		// The same host now plays the new one.
 		expect.NoError(t, os.RemoveAll(secretsDir))
 		expect.NoError(t, os.Chmod(kubernetesPKI, 0o710))
 		write(t, second, "of the host")
 		write(t, own, "of the host")
-		expectEqual(t, "plan", do(m, provision.PlanNodeFiles, request.Files), provision.NodeFilePlan{Written: shared, Replaced: []string{second}})
+		expect.Equal(t, "plan", do(m, provision.PlanNodeFiles, request.Files),
+			provision.NodeFilePlan{Written: shared, Replaced: []string{second}})
 
 		do(m, provision.PrepareNode, request)
-		expectEqual(t, "key, old key and certificate", []string{read(t, second), readSetAside(t, second), read(t, own)},
+		expect.Equal(t, "key, old key and certificate", []string{read(t, second), readSetAside(t, second), read(t, own)},
 			[]string{"of the model", "of the host", "of the host"})
 		expectMode(t, kubernetesPKI, 0o710)
 		expectMode(t, secretsDir, 0o700)
 		expectMode(t, secretsDir+"sni.key", 0o400)
-		expectEqual(t, "plan afterwards", do(m, provision.PlanNodeFiles, request.Files), provision.NodeFilePlan{})
+		expect.Equal(t, "plan afterwards", do(m, provision.PlanNodeFiles, request.Files), provision.NodeFilePlan{})
 
 		refusal(m, provision.PlanNodeFiles, []provision.NodeFile{{Path: secretsDir}}, "is a directory")
 	})

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -61,7 +63,7 @@ func (j Join) guardFirstStart() (patches string, _ error) {
 // which etcd never ran.
 func (j Join) createWAL() error {
 	files := datadir.In(j.EtcdDir)
-	if exists(files.DB) {
+	if fileutil.Exist(files.DB) {
 		return nil
 	}
 

@@ -69,14 +69,14 @@ func TestExistingNodeDescribesItselfAndInvites(t *testing.T) {
 		write(t, patch, "patch")
 
 		node := do(m, provision.DescribeNode, none)
-		expectEqual(t, "files", pathsOf(node.Files), []string{encryptionKeys, patch})
+		expect.Equal(t, "files", pathsOf(node.Files), []string{encryptionKeys, patch})
 		node.Files = nil
-		expectEqual(t, "node", node, provision.Node{
+		expect.Equal(t, "node", node, provision.Node{
 			API: "kubeadm.k8s.io/v1beta4", Endpoint: "api.example.org:7443", Port: 7443, OmitsEncryption: true,
 		})
-		expectEqual(t, "invitation", do(m, provision.Invite, none),
+		expect.Equal(t, "invitation", do(m, provision.Invite, none),
 			provision.Invitation{Token: "abc.def", CAHash: "sha256:12", CertificateKey: "c0ffee"})
-		expectEqual(t, "configuration for upload-certs", read(t, givenConfig), clusterConfiguration)
+		expect.Equal(t, "configuration for upload-certs", read(t, givenConfig), clusterConfiguration)
 		expect.Contains(t, m.commands(), "kubeadm init phase upload-certs --upload-certs", "--ttl=1h")
 	})
 }
@@ -132,8 +132,8 @@ func TestNewNodeIsPreparedAndJoins(t *testing.T) {
 		do(m, provision.PrepareNode, join)
 		do(m, provision.PrepareNode, join) // the command is repeated
 		expect.Contains(t, m.commands(), "kubeadm join phase preflight --config=")
-		expectEqual(t, "configuration for the preflight", read(t, givenConfig), joinConfiguration)
-		expectEqual(t, "keys, old keys and patch", []string{read(t, encryptionKeys), readSetAside(t, encryptionKeys), read(t, patch)},
+		expect.Equal(t, "configuration for the preflight", read(t, givenConfig), joinConfiguration)
+		expect.Equal(t, "keys, old keys and patch", []string{read(t, encryptionKeys), readSetAside(t, encryptionKeys), read(t, patch)},
 			[]string{"keys", "old keys", "own patch"})
 		expectMode(t, encryptionKeys, 0o600)
 
@@ -141,7 +141,7 @@ func TestNewNodeIsPreparedAndJoins(t *testing.T) {
 		do(m, provision.JoinNode, join)
 		expect.Contains(t, m.commands(), "systemd-run --unit="+provision.JoinUnit,
 			"ExecStopPost=/bin/rm -rf /run/", "kubeadm join --config=/run/")
-		expectEqual(t, "configuration for the join", read(t, givenConfig), joinConfiguration)
+		expect.Equal(t, "configuration for the join", read(t, givenConfig), joinConfiguration)
 	})
 }
 
@@ -159,10 +159,10 @@ func TestNewNodeStartsGuarded(t *testing.T) {
 		const patches = "/run/etcdha-kubeadm-join.yaml.d"
 		expect.Contains(t, read(t, givenConfig), "directory: "+patches)
 		expect.Contains(t, read(t, patches+"/etcd!guard+json.json"), `"--initial-cluster=cp2=https://`+join.Address+`:2380"`)
-		expectEqual(t, "the patch of the model", read(t, patches+"/"+filepath.Base(patch)), "patch")
+		expect.Equal(t, "the patch of the model", read(t, patches+"/"+filepath.Base(patch)), "patch")
 		owner, err := datadir.In(guarded.EtcdDir).Owner()
 		expect.NoError(t, err)
-		expectEqual(t, "owner of the WAL", owner, guarded.Learner)
+		expect.Equal(t, "owner of the WAL", owner, guarded.Learner)
 	})
 }
 
@@ -184,7 +184,7 @@ func TestNewNodeIsAwaitedUntilItsApiserverIsReady(t *testing.T) {
 		refusal(m, provision.ProbeAPI, none, "status 503")
 		refusal(m, provision.AwaitNode, 0, "kube-apiserver is not ready: after 0s")
 		do(m, provision.AwaitNode, m.Control.Wait)
-		expectEqual(t, "address", do(m, provision.ProbeAPI, none), "127.0.0.1:"+port)
+		expect.Equal(t, "address", do(m, provision.ProbeAPI, none), "127.0.0.1:"+port)
 	})
 }
 
@@ -199,13 +199,13 @@ func TestFailedJoinIsReportedAndReset(t *testing.T) {
 
 		refusal(m, provision.PrepareNode, join, "kubeadm join: exit status 1: port 10250 is in use")
 		refusal(m, provision.JoinNode, join, "kubeadm join has failed:\nthe token has expired")
-		expectEqual(t, "the join has failed", do(m, provision.Look, otherPeerURL).JoinFailed, true)
+		expect.Equal(t, "the join has failed", do(m, provision.Look, otherPeerURL).JoinFailed, true)
 
 		m.commands()
 		do(m, provision.ResetNode, none)
 		expect.Contains(t, m.commands(), "systemctl reset-failed "+provision.JoinUnit,
 			"kubeadm reset --force --skip-phases=remove-etcd-member --cri-socket=unix:///run/containerd/containerd.sock")
-		expectEqual(t, "stopped manifest", readSetAside(t, stopped), "manifest")
+		expect.Equal(t, "stopped manifest", readSetAside(t, stopped), "manifest")
 	})
 }
 
@@ -242,12 +242,12 @@ func TestSettingIsWrittenIntoTheConfigurationOfKubeadm(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		configuration := serveConfigMap(t)
 		c := provision.KubeadmChange{Settings: setQuota, IsDryRun: true}
-		expectEqual(t, "differs in a dry run", do(m, provision.SetForKubeadm, c), true)
-		expectEqual(t, "configuration after a dry run", configuration(), clusterConfiguration)
+		expect.Equal(t, "differs in a dry run", do(m, provision.SetForKubeadm, c), true)
+		expect.Equal(t, "configuration after a dry run", configuration(), clusterConfiguration)
 
 		c.IsDryRun = false
-		expectEqual(t, "differs", do(m, provision.SetForKubeadm, c), true)
+		expect.Equal(t, "differs", do(m, provision.SetForKubeadm, c), true)
 		expect.Contains(t, configuration(), "name: quota-backend-bytes", `value: "3221225472"`, "dataDir: /var/lib/etcd")
-		expectEqual(t, "differs afterwards", do(m, provision.SetForKubeadm, c), false)
+		expect.Equal(t, "differs afterwards", do(m, provision.SetForKubeadm, c), false)
 	})
 }

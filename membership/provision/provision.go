@@ -186,8 +186,3 @@ func run(ctx context.Context, program string, args ...string) error {
 	_, err := output(ctx, program, args...)
 	return err
 }
-
-func exists(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil
-}

@@ -47,7 +47,7 @@ func TestRenewalKeepsKeyAndSubject(t *testing.T) {
 			stem := strings.TrimSuffix(c.CertFile, ".crt")
 			found, before[stem] = append(found, fmt.Sprint(c.CertFile, " ", c.OfMember, c.URLs)), identityOf(leafOf(t, stem))
 		}
-		expectEqual(t, "certificates", found, []string{
+		expect.Equal(t, "certificates", found, []string{
 			pki + "/server.crt true [" + clientURL + "]", pki + "/peer.crt true [" + peerURL + "]",
 			pki + "/healthcheck-client.crt false []", pki + "/backup.crt false []",
 		})
@@ -55,8 +55,8 @@ func TestRenewalKeepsKeyAndSubject(t *testing.T) {
 		do(m, provision.Renew, all)
 		for stem, identity := range before {
 			c := leafOf(t, stem)
-			expectEqual(t, stem, identityOf(c), identity)
-			expectEqual(t, "validity of "+stem, time.Until(c.NotAfter).Round(day), 365*day)
+			expect.Equal(t, stem, identityOf(c), identity)
+			expect.Equal(t, "validity of "+stem, time.Until(c.NotAfter).Round(day), 365*day)
 			_, err := c.Verify(x509.VerifyOptions{Roots: ca.Pool, KeyUsages: c.ExtKeyUsage})
 			expect.NoError(t, err)
 		}
@@ -72,7 +72,7 @@ func TestRenewalWithARestartIsProvedAtEtcd(t *testing.T) {
 		c.Certificates = reissued(m, provision.Holders{IsMember: true})
 		do(m, provision.ApplyChange, c)
 		m1.await()
-		expectEqual(t, "validity", time.Until(leafOf(t, pki+"/server").NotAfter).Round(day), 365*day)
+		expect.Equal(t, "validity", time.Until(leafOf(t, pki+"/server").NotAfter).Round(day), 365*day)
 
 		unused := *c.Certificates[0]
 		unused.CertFile, _ = m1.ca.Issue(t, "unused", forM1)
@@ -81,6 +81,6 @@ func TestRenewalWithARestartIsProvedAtEtcd(t *testing.T) {
 		refusal(m, provision.ConfirmChange, wrong, clientURL+" does not show the new "+unused.CertFile)
 
 		do(m, provision.ConfirmChange, c)
-		expectEqual(t, "is open", do(m, provision.PlanChange, c).IsOpen, false)
+		expect.Equal(t, "is open", do(m, provision.PlanChange, c).IsOpen, false)
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -98,7 +100,7 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 	if setup.Value("data-dir") == "" {
 		p.Flags = append(p.Flags, "--data-dir="+setup.DataDir())
 	}
-	if isOfPackage := path.Dir(p.Binary) == "/usr/bin" && exists(p.Binary); n.KeepsOwn || isOfPackage {
+	if isOfPackage := path.Dir(p.Binary) == "/usr/bin" && fileutil.Exist(p.Binary); n.KeepsOwn || isOfPackage {
 		p.Version = cmp.Or(setup.Server().Version, etcdflags.ProgramVersion(p.Binary))
 		p.Binary = ""
 	}
@@ -129,7 +131,7 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 	}
 
 	files := datadir.In(own.DataDir())
-	if !exists(files.DB) {
+	if !fileutil.Exist(files.DB) {
 		return true, nil
 	}
 	wal, _ := own.WALDir()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -110,7 +112,7 @@ func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, existing fs.FileIn
 
 // listStartChanges adds to p the directories that [Start] will create or give to the etcd user.
 func (p *SetupPlan) listStartChanges(setup *etcdflags.Setup) {
-	p.Created = append(p.Created, slices.DeleteFunc(setup.Directories(), exists)...)
+	p.Created = append(p.Created, slices.DeleteFunc(setup.Directories(), fileutil.Exist)...)
 	p.Changed = append(p.Changed, host.DisksToTakeOver(setup, setup.User())...)
 }
 

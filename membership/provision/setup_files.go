@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
@@ -15,7 +17,7 @@ import (
 
 // isSharedHostFile reports whether a file exists on this host and may also be used by other programs, like /etc/environment.
 func isSharedHostFile(name string) bool {
-	return exists(name) && (!host.IsNamedAfterEtcd(name) || systemdunit.IsSharedDropIn(name))
+	return fileutil.Exist(name) && (!host.IsNamedAfterEtcd(name) || systemdunit.IsSharedDropIn(name))
 }
 
 // pathOf returns the path on the new host for a file that is copied from the existing member.

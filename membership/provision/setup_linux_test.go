@@ -57,7 +57,7 @@ func TestOnlyDirectoriesOfEtcdAreChanged(t *testing.T) {
 
 		plan := m.copyModel(n)
 		m.expectChowned("/etc/etcd", "/srv/etcd")
-		expectEqual(t, "changed", plan.Changed, []string{"/etc/etcd", "/srv/etcd"})
+		expect.Equal(t, "changed", plan.Changed, []string{"/etc/etcd", "/srv/etcd"})
 		expect.Contains(t, plan.Warnings[0], "/data on m2 is not etcd's")
 		expectMode(t, "/etc/etcd", 0o750)
 		expectMode(t, "/data", 0o755)
@@ -108,11 +108,11 @@ func TestReplacedFileKeepsItsNarrowModeAndAnEarlierOriginal(t *testing.T) {
 		plan := m.copyModel(newcomerWith("ExecStart=\nExecStart=/opt/bin/etcd --config-file="+config+"\n",
 			fileOf(config, "name: m1\ndata-dir: /data\n")))
 
-		expectEqual(t, "replaced", plan.Replaced, []string{config})
+		expect.Equal(t, "replaced", plan.Replaced, []string{config})
 		expectMode(t, config, 0o600)
 		m.expectChowned(config)
-		expectEqual(t, "original", read(t, config+".before-etcdha"), "name: second\n")
-		expectEqual(t, "earlier original", readSetAside(t, config+".before-etcdha"), "name: first\n")
+		expect.Equal(t, "original", read(t, config+".before-etcdha"), "name: second\n")
+		expect.Equal(t, "earlier original", readSetAside(t, config+".before-etcdha"), "name: first\n")
 	})
 }
 
@@ -121,14 +121,14 @@ func TestReplacedBinaryIsSetAsideAndComesBack(t *testing.T) {
 		write(t, provision.Program, "old")
 		write(t, provision.PendingProgram, "new")
 		member := provision.Member{Setup: provision.Setup{Binary: provision.Program}, ProgramSum: fmt.Sprintf("%x", sha256.Sum256([]byte("new")))}
-		expectEqual(t, "occupied", do(m, provision.Check, member).Occupied, []string{provision.Program})
+		expect.Equal(t, "occupied", do(m, provision.Check, member).Occupied, []string{provision.Program})
 
 		do(m, provision.Install, member)
-		expectEqual(t, "binary", read(t, provision.Program), "new")
-		expectEqual(t, "original", read(t, provision.Program+".before-etcdha"), "old")
+		expect.Equal(t, "binary", read(t, provision.Program), "new")
+		expect.Equal(t, "original", read(t, provision.Program+".before-etcdha"), "old")
 
 		do(m, provision.Retire, true)
-		expectEqual(t, "binary afterwards", read(t, provision.Program), "old")
+		expect.Equal(t, "binary afterwards", read(t, provision.Program), "old")
 	})
 }
 
@@ -146,7 +146,7 @@ func TestSharedDropInsApplyOnlyToTheNewEtcd(t *testing.T) {
 
 		write(t, dir+"service.d/own.conf", "[Service]\n")
 		m.copyModel(n)
-		expectEqual(t, "drop-ins", read(t, setup.Path+".d/all.conf")+read(t, setup.Path+".d/prefix.conf"), text+text)
+		expect.Equal(t, "drop-ins", read(t, setup.Path+".d/all.conf")+read(t, setup.Path+".d/prefix.conf"), text+text)
 		expectGone(t, dir+"service.d/all.conf", dir+"etcd-.service.d", setup.Path+".d/own.conf")
 	})
 }
@@ -178,18 +178,18 @@ func TestNewMemberStartsAtBootOrThePlanSaysWhyNot(t *testing.T) {
 			"[Install]\nWantedBy=site.target":       "its unit lacks WantedBy=multi-user.target",
 			"[Install]\nAlias=etcd3.service":        "its unit lacks WantedBy=multi-user.target",
 		} {
-			expectEqual(t, lines, whyNot(newcomerWith(lines)), want)
+			expect.Equal(t, lines, whyNot(newcomerWith(lines)), want)
 		}
-		expectEqual(t, "in /run", whyNot(newcomerWith("EnvironmentFile=/run/env", fileOf("/run/env", "A=b"))), "a reboot deletes /run/env")
+		expect.Equal(t, "in /run", whyNot(newcomerWith("EnvironmentFile=/run/env", fileOf("/run/env", "A=b"))), "a reboot deletes /run/env")
 
 		pod := newcomerWith("")
 		pod.Model.Setup.Path = "/etc/kubernetes/manifests/etcd.yaml"
 		pod.Model.Setup.Files[0] = fileOf(pod.Model.Setup.Path, manifestOf("etcd", flagsOf("m1", ownAddress)...))
-		expectEqual(t, "static pod", whyNot(pod), "kubelet is not enabled")
+		expect.Equal(t, "static pod", whyNot(pod), "kubelet is not enabled")
 
 		m.writeUnitOfUser("# static\n")
 		expect.NoError(t, m.startNew())
-		expectEqual(t, "is enabled", host.IsEnabled(t.Context(), "etcd"), true)
+		expect.Equal(t, "is enabled", host.IsEnabled(t.Context(), "etcd"), true)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
@@ -134,7 +135,7 @@ func (l *log) readFile(name string, isLast bool) error {
 
 	// etcd preallocates the last WAL file, so a file without trailing zeros was truncated. The exception is a file that
 	// etcd has truncated during its own repair. etcd then leaves a ".broken" copy of the file.
-	isCut := end == 0 || isLast && used == info.Size() && !exists(name+".broken")
+	isCut := end == 0 || isLast && used == info.Size() && !fileutil.Exist(name+".broken")
 	if used > end || isCut {
 		l.markGap()
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -93,7 +94,7 @@ func (m *Member) checkAccess(files datadir.Files) error {
 		}
 	}
 
-	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {
+	if len(m.dbs) == 1 && !fileutil.Exist(files.DB) && len(m.log.files) == 0 {
 		return fail.WithHint(fail.Usagef("%s is not an etcd data directory: it has no db, and there is no raft log in %s", m.Dir,
 			files.WAL),
 			"specify the directory that contains member/, such as /var/lib/etcd")
@@ -126,16 +127,11 @@ func (m *Member) close() {
 	}
 }
 
-func exists(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil
-}
-
 // filesIn returns the paths of the db and the WAL. dir is either a data directory or its "member" subdirectory, which
 // may have been moved elsewhere.
 func filesIn(dir string) datadir.Files {
 	moved := datadir.Files{DB: filepath.Join(dir, "snap", "db"), WAL: filepath.Join(dir, "wal")}
-	if !exists(filepath.Join(dir, "member")) && (exists(moved.WAL) || exists(moved.DB)) {
+	if !fileutil.Exist(filepath.Join(dir, "member")) && (fileutil.Exist(moved.WAL) || fileutil.Exist(moved.DB)) {
 		return moved
 	}
 	return datadir.In(dir)

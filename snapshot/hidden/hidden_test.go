@@ -26,12 +26,12 @@ func TestLockedBackupsComeBack(t *testing.T) {
 	after := contents(t, b)
 
 	store := b.find("shop").Show(b)
-	equal(t, "shown objects", contents(t, store), before)
-	equal(t, "summary", Describe(In(store)),
+	expect.Equal(t, "shown objects", contents(t, store), before)
+	expect.Equal(t, "summary", Describe(In(store)),
 		"2 locked backups were deleted or overwritten between 2026-03-01T03:00:00Z and 2026-03-01T04:00:00Z")
-	equal(t, "first backup", fmt.Sprint(Lookup(store, path.Base(deleted))), "deleted, locked until 2026-03-08")
-	equal(t, "second backup", fmt.Sprint(Lookup(store, path.Base(untouched))), "<nil>")
-	equal(t, "third backup", fmt.Sprint(Lookup(store, path.Base(overwritten))), "overwritten, locked until 2026-03-08")
+	expect.Equal(t, "first backup", fmt.Sprint(Lookup(store, path.Base(deleted))), "deleted, locked until 2026-03-08")
+	expect.Equal(t, "second backup", fmt.Sprint(Lookup(store, path.Base(untouched))), "<nil>")
+	expect.Equal(t, "third backup", fmt.Sprint(Lookup(store, path.Base(overwritten))), "overwritten, locked until 2026-03-08")
 
 	if err := store.Delete(t.Context(), overwritten+"db.zst"); !errors.Is(err, storage.ErrLocked) {
 		t.Errorf("delete a hidden object: %v", err)
@@ -41,8 +41,8 @@ func TestLockedBackupsComeBack(t *testing.T) {
 	}
 	lock, err := store.(storage.Locker).Lock(t.Context(), deleted+manifestName)
 	expect.NoError(t, err)
-	equal(t, "lock", lock, "deleted, but still available as an old version")
-	equal(t, "objects of the bucket", contents(t, b), after)
+	expect.Equal(t, "lock", lock, "deleted, but still available as an old version")
+	expect.Equal(t, "objects of the bucket", contents(t, b), after)
 }
 
 // The deletion counts although it is noticed after the end of the locks.
@@ -55,9 +55,9 @@ func TestClustersOfAnEmptiedBucketAreFound(t *testing.T) {
 	for cluster, want := range map[string][]string{"": {"shop", "shop2"}, "shop": {"shop"}} {
 		got, err := (&snapshot.Catalog{Store: b.find(cluster).Show(b)}).Clusters(t.Context())
 		expect.NoError(t, err)
-		equal(t, "clusters", got, want)
+		expect.Equal(t, "clusters", got, want)
 	}
-	equal(t, "summary", Describe(b.find("shop").Backups()), "1 locked backup was deleted at 2026-03-01T02:00:00Z")
+	expect.Equal(t, "summary", Describe(b.find("shop").Backups()), "1 locked backup was deleted at 2026-03-01T02:00:00Z")
 }
 
 func TestOrdinaryWorkHidesNothing(t *testing.T) {
@@ -92,8 +92,8 @@ func TestOrdinaryWorkHidesNothing(t *testing.T) {
 			b := newBucket(t, day)
 			work(b)
 			v := b.find("shop")
-			equal(t, "summary", Describe(v.Backups()), "")
-			equal(t, "shown objects", contents(t, v.Show(b)), contents(t, b))
+			expect.Equal(t, "summary", Describe(v.Backups()), "")
+			expect.Equal(t, "shown objects", contents(t, v.Show(b)), contents(t, b))
 		})
 	}
 }
@@ -104,12 +104,12 @@ func TestUnlockedBackupsComeBackOnlyOnRequest(t *testing.T) {
 	before := contents(t, b)
 	b.deleteBelow("")
 	v := b.find("shop")
-	equal(t, "needed", v.IsNeeded(), false)
+	expect.Equal(t, "needed", v.IsNeeded(), false)
 
 	v.All = true
 	expect.NoError(t, v.Find(t.Context(), b, "shop"))
-	equal(t, "summary", Describe(v.Backups()), "1 backup was deleted at 2026-03-01T01:00:00Z")
-	equal(t, "shown objects", contents(t, v.Show(b)), before)
+	expect.Equal(t, "summary", Describe(v.Backups()), "1 backup was deleted at 2026-03-01T01:00:00Z")
+	expect.Equal(t, "shown objects", contents(t, v.Show(b)), before)
 }
 
 // A daemon searches with one view for months.
@@ -123,18 +123,18 @@ func TestRepeatedSearches(t *testing.T) {
 	v := b.find("shop")
 	first := b.lockRequests.Swap(0)
 	expect.NoError(t, v.Find(t.Context(), b, "shop"))
-	equal(t, "requests without that for the pruned backup", b.lockRequests.Load(), first-1)
+	expect.Equal(t, "requests without that for the pruned backup", b.lockRequests.Load(), first-1)
 
 	b.listErr = storage.ErrUnavailable
 	if err := v.Find(t.Context(), b, "shop"); !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("search during an outage: %v", err)
 	}
-	equal(t, "hidden backups after the outage", len(v.Backups()), 1)
+	expect.Equal(t, "hidden backups after the outage", len(v.Backups()), 1)
 
 	b.listErr = nil
 	b.write(dir+manifestName, "manifest")
 	expect.NoError(t, v.Find(t.Context(), b, "shop"))
-	equal(t, "summary after the repair", Describe(v.Backups()), "")
+	expect.Equal(t, "summary after the repair", Describe(v.Backups()), "")
 	expect.NoError(t, v.Show(b).Delete(t.Context(), dir+manifestName))
 }
 
@@ -158,20 +158,20 @@ func TestLockedChangesComeBack(t *testing.T) {
 	b.save("shop")
 	b.capture(3)
 	v := b.find("shop")
-	equal(t, "revisions", revisions(t, v.Show(b)), []int64{2, 3, 4})
-	equal(t, "warnings", b.warnings.String(), "")
+	expect.Equal(t, "revisions", revisions(t, v.Show(b)), []int64{2, 3, 4})
+	expect.Equal(t, "warnings", b.warnings.String(), "")
 
 	b.write(b.keys(logDir)[0], "garbage")
 	b.deleteBelow(b.keys(logDir)[2])
 	v.ForgetChanges()
-	equal(t, "revisions of the damaged log", revisions(t, v.Show(b)), []int64{2, 3, 4})
-	equal(t, "warnings", strings.Count(b.warnings.String(), "changes were deleted or overwritten at 2026-03-01T01:03:00Z"), 1)
+	expect.Equal(t, "revisions of the damaged log", revisions(t, v.Show(b)), []int64{2, 3, 4})
+	expect.Equal(t, "warnings", strings.Count(b.warnings.String(), "changes were deleted or overwritten at 2026-03-01T01:03:00Z"), 1)
 	n, what := v.Changes()
-	equal(t, "hidden objects", n, 2)
-	equal(t, "description", what, "locked change log segments were deleted or overwritten at 2026-03-01T01:03:00Z")
+	expect.Equal(t, "hidden objects", n, 2)
+	expect.Equal(t, "description", what, "locked change log segments were deleted or overwritten at 2026-03-01T01:03:00Z")
 
 	b.deleteBelow("")
-	equal(t, "revisions of the emptied bucket", revisions(t, b.find("").Show(b)), []int64{2, 3, 4})
+	expect.Equal(t, "revisions of the emptied bucket", revisions(t, b.find("").Show(b)), []int64{2, 3, 4})
 }
 
 func TestPrunedChangesStayDeleted(t *testing.T) {
@@ -182,6 +182,6 @@ func TestPrunedChangesStayDeleted(t *testing.T) {
 	b.capture(1)
 	b.pass(day)
 	expect.NoError(t, storage.DeleteAll(t.Context(), b, pruned))
-	equal(t, "revisions", revisions(t, b.find("shop").Show(b)), []int64{4})
-	equal(t, "warnings", b.warnings.String(), "")
+	expect.Equal(t, "revisions", revisions(t, b.find("shop").Show(b)), []int64{4})
+	expect.Equal(t, "warnings", b.warnings.String(), "")
 }

@@ -17,5 +17,5 @@ func TestSnapshotIsNotSentWithoutItsDirectory(t *testing.T) {
 	s.with(func() { cp1.isBusy = true })
 	s.File = &File{Backup: &recovery.Backup{ID: "snapshot.db"}, Plain: strings.NewReader("secrets")}
 	expect.Contains(t, s.sendFile(t.Context(), c), "copy snapshot.db to cp1: device or resource busy")
-	s.with(func() { equal(t, "copy", cp1.files[recovery.SnapshotCopy], "") })
+	s.with(func() { expect.Equal(t, "copy", cp1.files[recovery.SnapshotCopy], "") })
 }

@@ -27,12 +27,12 @@ func TestOneHostLeadsToTheOthers(t *testing.T) {
 	s.nodes[2].logins = []string{"-l admin -p 2222 192.0.2.3"}
 	expect.NoError(t, s.connect("admin@192.0.2.3:2222"))
 	v := s.observe()
-	equal(t, "hosts", reached(v), []string{"cp1", "cp2", "cp3"})
+	expect.Equal(t, "hosts", reached(v), []string{"cp1", "cp2", "cp3"})
 	expect.Contains(t, v.Diagnosis(), "the data is intact on 3 of 3 members")
 	for _, h := range v.Hosts {
-		equal(t, h.Name+" is named", h.Named, h.Name == "cp3")
+		expect.Equal(t, h.Name+" is named", h.Named, h.Name == "cp3")
 	}
-	s.with(func() { equal(t, "logins", len(s.logins), 4) })
+	s.with(func() { expect.Equal(t, "logins", len(s.logins), 4) })
 }
 
 // ssh knows cp2 only by its name. The name cp3 means another host to it, which must get no secrets.
@@ -41,8 +41,8 @@ func TestAHostIsReachedByTheNameOfItsMember(t *testing.T) {
 	stranger := &node{Host: recovery.Host{Name: "stranger", Addresses: []string{"198.51.100.3"}}, logins: []string{"cp3"}}
 	s.nodes[1].logins, s.nodes[2].logins, s.nodes = []string{"cp2"}, nil, append(s.nodes, stranger)
 	expect.NoError(t, s.connect("192.0.2.1"))
-	equal(t, "hosts", reached(s.observe()), []string{"cp1", "cp2"})
-	equal(t, "commands on the stranger", s.ran(stranger, ""), []string{"etcdha member step look"})
+	expect.Equal(t, "hosts", reached(s.observe()), []string{"cp1", "cp2"})
+	expect.Equal(t, "commands on the stranger", s.ran(stranger, ""), []string{"etcdha member step look"})
 }
 
 func TestAHostWithTwoNamesCountsOnce(t *testing.T) {
@@ -51,7 +51,7 @@ func TestAHostWithTwoNamesCountsOnce(t *testing.T) {
 	s.Target = []membership.TargetMember{{Name: "cp1", PeerURLs: s.nodes[0].Etcd.PeerURLs}}
 	expect.NoError(t, s.connect("198.51.100.1"))
 	v := s.observe()
-	equal(t, "hosts", reached(v), []string{"cp1", "cp2", "cp3"})
+	expect.Equal(t, "hosts", reached(v), []string{"cp1", "cp2", "cp3"})
 	expect.Contains(t, v.Hosts[0].Aliases, "192.0.2.1", "198.51.100.1")
 }
 
@@ -60,9 +60,9 @@ func TestHostLockedByAnotherCommandIsRefused(t *testing.T) {
 	s.nodes[1].holder = &remote.Holder{Operator: "bob", Since: noon.Add(-time.Minute), Command: "etcdha member add"}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	_, err := s.Observe(t.Context())
-	equal(t, "unsafe", errors.Is(err, fail.ErrUnsafe), true)
+	expect.Equal(t, "unsafe", errors.Is(err, fail.ErrUnsafe), true)
 	expect.Contains(t, err, "another etcdha is changing 192.0.2.2: etcdha member add, which bob started at ", "11:59:00 UTC")
-	equal(t, "commands on cp2", s.ran(s.nodes[1], ""), nil)
+	expect.Equal(t, "commands on cp2", s.ran(s.nodes[1], ""), nil)
 }
 
 func TestAGoneHostGetsNoLogin(t *testing.T) {
@@ -70,7 +70,7 @@ func TestAGoneHostGetsNoLogin(t *testing.T) {
 	s.Gone = []string{"cp3"}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	expect.Contains(t, s.observe().Table(), "declared gone")
-	s.with(func() { equal(t, "logins", s.logins, []string{"192.0.2.1", "192.0.2.2"}) })
+	s.with(func() { expect.Equal(t, "logins", s.logins, []string{"192.0.2.1", "192.0.2.2"}) })
 }
 
 func TestHostsAreLostOneByOne(t *testing.T) {
@@ -81,7 +81,7 @@ func TestHostsAreLostOneByOne(t *testing.T) {
 
 	s.with(func() { s.nodes[1].conn.Close() })
 	v := s.observe()
-	equal(t, "hosts", reached(v), []string{"cp1"})
+	expect.Equal(t, "hosts", reached(v), []string{"cp1"})
 	expect.Contains(t, v.Faults(), "cp2", "the connection is lost")
 
 	s.with(func() { s.nodes[0].conn.Close() })
@@ -109,7 +109,7 @@ func TestOnlyStepsThatNeedTheStoreGetItsCredentials(t *testing.T) {
 		_, err := s.Run(t.Context(), &recovery.Step{Kind: kind, Commands: commands}, cp2, time.Minute)
 		expect.NoError(t, err)
 	}
-	equal(t, "steps on cp2", s.ran(s.nodes[1], "step"), []string{"step cp2 +store", "step cp2"})
+	expect.Equal(t, "steps on cp2", s.ran(s.nodes[1], "step"), []string{"step cp2 +store", "step cp2"})
 }
 
 func TestOnlyTheReportAfterARestoreTrustsTheData(t *testing.T) {
@@ -120,12 +120,12 @@ func TestOnlyTheReportAfterARestoreTrustsTheData(t *testing.T) {
 	commands := func(*recovery.Host) []remote.Command { return []remote.Command{{Args: []string{"step"}}} }
 	for i, kind := range []recovery.Kind{recovery.Restore, recovery.Restore, recovery.StopEtcd} {
 		_, err := s.Run(t.Context(), &recovery.Step{Kind: kind, Commands: commands}, hosts[i], time.Minute)
-		equal(t, "the step fails", err != nil, i == 1)
+		expect.Equal(t, "the step fails", err != nil, i == 1)
 	}
 	s.observe()
 	s.observe()
 	for i, want := range []int{1, 0, 0} {
-		equal(t, "such reports of "+hosts[i].Name, len(s.ran(s.nodes[i], "trust")), want)
+		expect.Equal(t, "such reports of "+hosts[i].Name, len(s.ran(s.nodes[i], "trust")), want)
 	}
 }
 
@@ -143,5 +143,5 @@ func TestOneHostWithRoomKeepsTheRoster(t *testing.T) {
 	})
 	expect.Contains(t, s.SetRoster(t.Context(), roster), "no space left")
 	expect.NoError(t, s.SetRoster(t.Context(), nil))
-	equal(t, "commands", s.ran(cp3, "roster"), []string{"chmod 644 " + recovery.RosterFile, "rm -f " + recovery.RosterFile})
+	expect.Equal(t, "commands", s.ran(cp3, "roster"), []string{"chmod 644 " + recovery.RosterFile, "rm -f " + recovery.RosterFile})
 }

@@ -63,8 +63,8 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 
 		for i, n := range s.nodes {
 			isOwn := slices.Contains(c.want, n.Name)
-			equal(t, name+": "+n.Name+" has read the stores once", len(s.ran(n, "+store")) == 1, isOwn)
-			equal(t, name+": "+n.Name+" has the login", len(s.ran(n, "+login")) > 0, isOwn)
+			expect.Equal(t, name+": "+n.Name+" has read the stores once", len(s.ran(n, "+store")) == 1, isOwn)
+			expect.Equal(t, name+": "+n.Name+" has the login", len(s.ran(n, "+login")) > 0, isOwn)
 			if !isOwn {
 				expect.Contains(t, v.Hosts[i].BackupErr, "pass --config config.yaml")
 			}
@@ -77,7 +77,7 @@ func TestStoreFromAFlagIsSentWithoutTheConfiguredLogin(t *testing.T) {
 	s.Configured, s.Settings.Login = new(recovery.Configured), new(remote.Login)
 	expect.NoError(t, s.connect("192.0.2.1"))
 	s.observe()
-	equal(t, "secrets", s.ran(s.nodes[0], "+"), []string{"etcdha recover look +store"})
+	expect.Equal(t, "secrets", s.ran(s.nodes[0], "+"), []string{"etcdha recover look +store"})
 }
 
 func TestASalvageGetsAllStores(t *testing.T) {
@@ -85,7 +85,7 @@ func TestASalvageGetsAllStores(t *testing.T) {
 	s.Settings.Backups.Stores = []remote.Store{{URL: "A"}, {URL: "B"}}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	s.observe()
-	equal(t, "salvages", len(s.ran(cp2, "/workspace/copies/2 +storeA +storeB")), 1)
+	expect.Equal(t, "salvages", len(s.ran(cp2, "/workspace/copies/2 +storeA +storeB")), 1)
 }
 
 // Each host has its own directory. That of cp1 was lost, and now has a backup of the empty cluster.
@@ -97,8 +97,8 @@ func TestBackupThatAnotherHostSuspectsIsSkipped(t *testing.T) {
 		s.nodes[0].backups, s.nodes[2].backups = []*recovery.Backup{empty}, []*recovery.Backup{good}
 		expect.NoError(t, s.connect("192.0.2.1"))
 		v := s.observe()
-		equal(t, "backup", v.Backup.ID, want)
-		equal(t, "the other one is named", len(v.PassedOver()) == 1, isUnjudged)
+		expect.Equal(t, "backup", v.Backup.ID, want)
+		expect.Equal(t, "the other one is named", len(v.PassedOver()) == 1, isUnjudged)
 	}
 }
 
@@ -114,9 +114,9 @@ func TestARetiredHostGetsNoSecrets(t *testing.T) {
 	cp3.Etcd = recovery.Etcd{}
 
 	expect.NoError(t, s.connect("192.0.2.1"))
-	equal(t, "the hosts in view", len(s.observe().Hosts), 3)
+	expect.Equal(t, "the hosts in view", len(s.observe().Hosts), 3)
 	for _, secret := range []string{"+store", "+login"} {
-		equal(t, "cp2 has "+secret, len(s.ran(cp2, secret)) > 0, true)
-		equal(t, "cp3 has "+secret, len(s.ran(cp3, secret)) > 0, false)
+		expect.Equal(t, "cp2 has "+secret, len(s.ran(cp2, secret)) > 0, true)
+		expect.Equal(t, "cp3 has "+secret, len(s.ran(cp3, secret)) > 0, false)
 	}
 }

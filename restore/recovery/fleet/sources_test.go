@@ -50,10 +50,10 @@ func TestOnlyADamagedBackupIsSkipped(t *testing.T) {
 			}
 			expect.NoError(t, s.connect("192.0.2.1"))
 			b := s.observe().Backup
-			equal(t, "backup", b.ID, c.id)
-			equal(t, "error", fmt.Sprint(b.ContentErr), c.err)
-			equal(t, "has content", b.Content != nil && b.Content.Keys == 42, c.alone != outage)
-			equal(t, "warned", strings.Contains(s.warnings.String(), "skipping a damaged backup"), c.id == "old")
+			expect.Equal(t, "backup", b.ID, c.id)
+			expect.Equal(t, "error", fmt.Sprint(b.ContentErr), c.err)
+			expect.Equal(t, "has content", b.Content != nil && b.Content.Keys == 42, c.alone != outage)
+			expect.Equal(t, "warned", strings.Contains(s.warnings.String(), "skipping a damaged backup"), c.id == "old")
 		})
 	}
 }
@@ -69,8 +69,8 @@ func TestABackupLeadsToAHostWithANewerOne(t *testing.T) {
 	s.nodes[0].backups, s.nodes[2].backups = twoBackups()[1:], twoBackups()
 	expect.NoError(t, s.connect("192.0.2.1"))
 	s.observe()
-	equal(t, "backup", s.observe().BackupArgs(), []string{"new", "--rev", "60"})
-	equal(t, "uses of the store", s.ran(s.nodes[2], "+store"),
+	expect.Equal(t, "backup", s.observe().BackupArgs(), []string{"new", "--rev", "60"})
+	expect.Equal(t, "uses of the store", s.ran(s.nodes[2], "+store"),
 		[]string{"etcdha recover look +store", inspectLine + "new --rev 60 --spool-dir=/workspace-spool +store"})
 }
 
@@ -80,10 +80,10 @@ func TestSoundDataNeedNoDownload(t *testing.T) {
 	cp1.backups, cp1.answers = twoBackups(), map[string]remote.Result{inspectLine: sound}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	s.observe()
-	equal(t, "downloads", s.ran(cp1, inspectLine), nil)
+	expect.Equal(t, "downloads", s.ran(cp1, inspectLine), nil)
 	s.Thorough = true
 	s.observe()
-	equal(t, "downloads on request", len(s.ran(cp1, inspectLine)), 1)
+	expect.Equal(t, "downloads on request", len(s.ran(cp1, inspectLine)), 1)
 }
 
 // The restore has created the data directory since the spool was made.
@@ -91,7 +91,7 @@ func TestOldSpoolAboveTheDataDirectoryIsRemoved(t *testing.T) {
 	s := newSite(t)
 	s.nodes[0].Workspace = "/srv/etcd/.work"
 	expect.NoError(t, s.connect("192.0.2.1"))
-	equal(t, "commands", s.ran(s.nodes[0], "-spool"), []string{"rm -rf -- /srv/etcd/.work-spool /srv/.work-spool /.work-spool"})
+	expect.Equal(t, "commands", s.ran(s.nodes[0], "-spool"), []string{"rm -rf -- /srv/etcd/.work-spool /srv/.work-spool /.work-spool"})
 }
 
 // afterPowerCut returns a site with damaged data on all hosts. cp2 has the longest log.
@@ -116,9 +116,9 @@ func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 	v := s.observe()
 
 	expect.Contains(t, v.Diagnosis(), "a salvage recovers every acknowledged write from cp2, cp1, cp3. 7 values could not be compared")
-	equal(t, "revision", v.Salvage.Revision, 104)
-	equal(t, "keys", v.Salvage.Content.Keys, 42)
-	equal(t, "commands", s.ran(cp2, "/workspace"), []string{
+	expect.Equal(t, "revision", v.Salvage.Revision, 104)
+	expect.Equal(t, "keys", v.Salvage.Content.Keys, 42)
+	expect.Equal(t, "commands", s.ran(cp2, "/workspace"), []string{
 		"rm -rf -- /workspace-spool",
 		"empty /workspace",
 		"etcdha restore salvage --write-out=json --out=/workspace/salvaged.db --spool-dir=/workspace" +
@@ -129,7 +129,7 @@ func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 
 	s.with(func() {
 		for i, name := range []string{"cp2", "cp1", "cp3"} {
-			equal(t, "copy", cp2.files[fmt.Sprintf("/workspace/copies/%d/member/snap/db", i)], "db of "+name)
+			expect.Equal(t, "copy", cp2.files[fmt.Sprintf("/workspace/copies/%d/member/snap/db", i)], "db of "+name)
 		}
 	})
 }
@@ -144,9 +144,9 @@ func TestASalvageDownloadsTheBackupAgainOnlyOnASmallDisk(t *testing.T) {
 		expect.NoError(t, s.connect("192.0.2.1"))
 		s.observe()
 
-		equal(t, "salvages", len(s.ran(cp2, "restore salvage")), 1)
-		equal(t, "times that the cache was made or emptied", len(s.ran(cp2, "empty /workspace-spool")), 2)
-		s.with(func() { equal(t, "commands that share one download", len(cp2.cached), wantCached) })
+		expect.Equal(t, "salvages", len(s.ran(cp2, "restore salvage")), 1)
+		expect.Equal(t, "times that the cache was made or emptied", len(s.ran(cp2, "empty /workspace-spool")), 2)
+		s.with(func() { expect.Equal(t, "commands that share one download", len(cp2.cached), wantCached) })
 	}
 }
 
@@ -155,7 +155,7 @@ func TestNothingIsSalvagedFromIncompleteCopies(t *testing.T) {
 	cp2.isFull = true
 	expect.NoError(t, s.connect("192.0.2.1"))
 	expect.Contains(t, s.observe().Salvage.Err, "copy the data of cp2: no space left")
-	equal(t, "salvages", s.ran(cp2, "salvage"), nil)
+	expect.Equal(t, "salvages", s.ran(cp2, "salvage"), nil)
 }
 
 // Each host has its own directory, and the clock of one was a year ahead.
@@ -166,7 +166,7 @@ func TestAWrongDateDoesNotWinAmongHosts(t *testing.T) {
 		old.Started, old.Misdated, old.Lineage = noon.AddDate(1, 0, 0), true, lineage
 		s.nodes[0].backups, s.nodes[2].backups = []*recovery.Backup{old}, twoBackups()
 		expect.NoError(t, s.connect("192.0.2.1"))
-		equal(t, "backup", s.observe().Backup.ID, "new")
+		expect.Equal(t, "backup", s.observe().Backup.ID, "new")
 	}
 }
 
@@ -179,7 +179,7 @@ func TestAnImpliedStoreOfAnotherClusterIsNotUsed(t *testing.T) {
 	expect.Contains(t, s.observe().CheckStore(), "two clusters")
 	s.StoresAreImplied = true
 	v := s.observe()
-	equal(t, "backup", v.Backup, nil)
+	expect.Equal(t, "backup", v.Backup, nil)
 	expect.Contains(t, v.Hosts[0].BackupErr, "two clusters")
 	expect.Contains(t, v.Diagnosis(), "the data is intact on 3 of 3 members")
 }
@@ -195,7 +195,7 @@ func TestTheSoundCopyIsRestored(t *testing.T) {
 	commands := func(*recovery.Host) []remote.Command { return []remote.Command{{Args: []string{"step"}}} }
 	_, err := s.Run(t.Context(), &recovery.Step{Kind: recovery.Restore, Commands: commands}, s.observe().Hosts[0], time.Minute)
 	expect.NoError(t, err)
-	equal(t, "steps", s.ran(cp1, "step"), []string{"step +storeB +storeA"})
+	expect.Equal(t, "steps", s.ran(cp1, "step"), []string{"step +storeB +storeA"})
 }
 
 func TestARollbackKeepsTheNewestRecipients(t *testing.T) {
@@ -209,5 +209,5 @@ func TestARollbackKeepsTheNewestRecipients(t *testing.T) {
 	s.with(func() { s.nodes[0].backups = backupFor("old") })
 	s.GoBack(&recovery.Rollback{At: "old"})
 	b := s.observe().Backup
-	equal(t, "backup and recipients", append([]string{b.ID}, b.Installation.Recipients...), []string{"old", "new"})
+	expect.Equal(t, "backup and recipients", append([]string{b.ID}, b.Installation.Recipients...), []string{"old", "new"})
 }

@@ -64,15 +64,15 @@ func TestProblemsOfTheChangeLogAreReported(t *testing.T) {
 		stores := &source.Stores{Open: []source.Store{{URL: dir, Catalog: &snapshot.Catalog{Store: store, Cluster: "shop"}}}}
 		found, err := Backup(t.Context(), stores, []string{dir}, recovery.Query{})
 		expect.NoError(t, err)
-		equal(t, "cluster", found.Cluster, 0xc1)
+		expect.Equal(t, "cluster", found.Cluster, 0xc1)
 		return found.Log
 	}
-	equal(t, "sound log", readLog(), recovery.Log{Revision: 13, Until: time.Unix(13, 0)})
+	expect.Equal(t, "sound log", readLog(), recovery.Log{Revision: 13, Until: time.Unix(13, 0)})
 
 	putManifest(t, dir, "c1-ffffffff", 11, "has lost most keys")
-	equal(t, "suspicion by another lineage", readLog().Suspicion, "")
+	expect.Equal(t, "suspicion by another lineage", readLog().Suspicion, "")
 	later := putManifest(t, dir, b.Cluster.Lineage, 12, "has lost most keys")
-	equal(t, "suspicion", readLog().Suspicion, "backup "+later.ID+" has lost most keys")
+	expect.Equal(t, "suspicion", readLog().Suspicion, "backup "+later.ID+" has lost most keys")
 
 	var keys []string
 	for o, err := range store.List(t.Context(), "") {
@@ -105,6 +105,6 @@ func TestAnUnavailableBackupIsReported(t *testing.T) {
 	catalog := &snapshot.Catalog{Store: withoutBackup{store, newer.ID}, Cluster: "shop"}
 	found, err := Backup(t.Context(), &source.Stores{Open: []source.Store{{URL: dir, Catalog: catalog}}}, []string{dir}, recovery.Query{})
 	expect.NoError(t, err)
-	equal(t, "backup", found.ID, old.ID)
+	expect.Equal(t, "backup", found.ID, old.ID)
 	expect.Contains(t, found.Unavailable, newer.ID)
 }

@@ -35,8 +35,8 @@ func TestTheFaultOfACertificateIsNamed(t *testing.T) {
 					got = invalid
 				}
 			}
-			equal(t, "valid", got.Fault == "", c.fault == "")
-			equal(t, "expired", got.Expired, name == "expired")
+			expect.Equal(t, "valid", got.Fault == "", c.fault == "")
+			expect.Equal(t, "expired", got.Expired, name == "expired")
 			expect.Contains(t, got.Fault, c.fault)
 		})
 	}

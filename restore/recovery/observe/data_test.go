@@ -30,7 +30,7 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 		d = findData(ctx, m.DataDir, "", nil)
 		return wait.That(d != nil && !d.Busy && d.Revision == last.Revision, "%+v", d)
 	})
-	equal(t, "stamp of files in use", d.Stamp, "")
+	expect.Equal(t, "stamp of files in use", d.Stamp, "")
 	look := func(when, walDir string, isDamaged bool) {
 		t.Helper()
 		if d = findData(t.Context(), m.DataDir, walDir, d); d == nil {
@@ -48,9 +48,9 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 	m.cluster.Kill()
 	look("killed", "", false)
 	files := datadir.In(m.DataDir)
-	equal(t, "identity", []any{d.Cluster, d.Member, d.UID}, []any{last.ClusterId, last.MemberId, "first"})
+	expect.Equal(t, "identity", []any{d.Cluster, d.Member, d.UID}, []any{last.ClusterId, last.MemberId, "first"})
 	const firstWAL = "/0000000000000000-0000000000000000.wal"
-	equal(t, "files", d.Files, map[string]string{"snap/db": files.DB, "wal" + firstWAL: files.WAL + firstWAL})
+	expect.Equal(t, "files", d.Files, map[string]string{"snap/db": files.DB, "wal" + firstWAL: files.WAL + firstWAL})
 	if findData(t.Context(), m.DataDir, "", d) != d {
 		t.Error("unchanged files were judged again")
 	}
@@ -65,21 +65,21 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 	expect.NoError(t, os.Mkdir(filepath.Dir(moved), 0o700))
 	expect.NoError(t, os.Rename(filepath.Join(m.DataDir, "member"), moved))
 	look("moved by a runbook", "", false)
-	equal(t, "moved", d.Moved, true)
+	expect.Equal(t, "moved", d.Moved, true)
 
 	expect.NoError(t, os.WriteFile(filepath.Join(moved, "snap", "db"), make([]byte, 1<<15), 0o600))
 	look("with a db of zeros", "", true)
-	equal(t, "cluster by the WAL", d.Cluster, last.ClusterId)
+	expect.Equal(t, "cluster by the WAL", d.Cluster, last.ClusterId)
 
 	expect.NoError(t, os.RemoveAll(moved))
-	equal(t, "data of an empty disk", findData(t.Context(), m.DataDir, "", d), nil)
+	expect.Equal(t, "data of an empty disk", findData(t.Context(), m.DataDir, "", d), nil)
 }
 
 func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
 	m.put(dbfile.KubeSystem, kubeSystem)
-	equal(t, "data in use", readRestoredData(t.Context(), m.DataDir, ""), nil)
+	expect.Equal(t, "data in use", readRestoredData(t.Context(), m.DataDir, ""), nil)
 
 	stream, err := m.client.SnapshotWithVersion(t.Context())
 	expect.NoError(t, err)
@@ -96,13 +96,13 @@ func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
 		expect.NoError(t, err)
 
 		d := readRestoredData(t.Context(), dir, walDir)
-		equal(t, "restored data", d, findData(t.Context(), dir, walDir, nil))
+		expect.Equal(t, "restored data", d, findData(t.Context(), dir, walDir, nil))
 		if findData(t.Context(), dir, walDir, d) != d {
 			t.Error("they were judged again")
 		}
 
 		expect.NoError(t, os.Truncate(datadir.In(dir).DB, 100))
-		equal(t, "unreadable data", readRestoredData(t.Context(), dir, walDir), nil)
+		expect.Equal(t, "unreadable data", readRestoredData(t.Context(), dir, walDir), nil)
 	}
 }
 
@@ -117,10 +117,10 @@ func TestAMissingDiskIsNotAnEmptyOne(t *testing.T) {
 
 	expect.NoError(t, os.MkdirAll(disk+"/member.old", 0o700))
 	e := etcdOf(t.Context(), unitWith(t, "--name=cp1", "--data-dir="+link), nil, nil)
-	equal(t, "error with the disk", e.PathErr, nil)
-	equal(t, "data", e.Data, nil)
-	equal(t, "old data", e.OldData, []string{link + "/member.old"})
-	equal(t, "name", e.Name, "cp1")
+	expect.Equal(t, "error with the disk", e.PathErr, nil)
+	expect.Equal(t, "data", e.Data, nil)
+	expect.Equal(t, "old data", e.OldData, []string{link + "/member.old"})
+	expect.Equal(t, "name", e.Name, "cp1")
 }
 
 func contentOf(t *testing.T, db *dbtest.DB) *recovery.Content {
@@ -148,7 +148,7 @@ func TestOnlyAutomaticObjectsLeaveAClusterEmpty(t *testing.T) {
 		db := dbtest.New(t)
 		db.Put(key, "{}")
 		db.Put(dbfile.KubeSystem, kubeSystem)
-		equal(t, "empty with "+key, contentOf(t, db).Empty, isEmpty)
+		expect.Equal(t, "empty with "+key, contentOf(t, db).Empty, isEmpty)
 	}
 }
 
@@ -160,10 +160,10 @@ func TestASnapshotIdentifiesItsControlPlane(t *testing.T) {
 	db.Put(apiServerLeases+"192.0.2.2", "{}")
 	revision := db.Delete(apiServerLeases + "192.0.2.2")
 	c := contentOf(t, db)
-	equal(t, "revision", c.Revision, revision)
-	equal(t, "installation", c.UID, "first")
-	equal(t, "apiservers", c.APIServers, map[string]bool{"192.0.2.1": true, "192.0.2.2": false})
-	equal(t, "CAs", c.KubernetesCAs, fingerprints(ca))
+	expect.Equal(t, "revision", c.Revision, revision)
+	expect.Equal(t, "installation", c.UID, "first")
+	expect.Equal(t, "apiservers", c.APIServers, map[string]bool{"192.0.2.1": true, "192.0.2.2": false})
+	expect.Equal(t, "CAs", c.KubernetesCAs, fingerprints(ca))
 	if slices.Equal(c.KubernetesCAs, fingerprints(readIfAny(pkitest.New(t).File))) {
 		t.Error("another CA has the same fingerprint")
 	}

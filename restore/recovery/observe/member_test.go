@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -81,11 +80,11 @@ func TestAMemberServesUntilItLosesQuorum(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
 	m.put(dbfile.KubeSystem, kubeSystem)
-	equal(t, "a new cluster is empty", m.serving().Empty, true)
+	expect.Equal(t, "a new cluster is empty", m.serving().Empty, true)
 
 	last := m.put(registry+"secrets/shop/password", "1").Header
 	s := m.serving()
-	equal(t, "state", s, &recovery.State{
+	expect.Equal(t, "state", s, &recovery.State{
 		Cluster: last.ClusterId, Member: last.MemberId, Revision: last.Revision, Keys: 2, Size: s.Size, Storage: s.Storage,
 		UID: "first", InstalledAt: time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC),
 		Members: []dbfile.Member{{ID: last.MemberId, Name: m.Name, PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}}},
@@ -102,9 +101,10 @@ func TestAMemberServesUntilItLosesQuorum(t *testing.T) {
 		return errors.Join(errors.New("it has a leader"), err)
 	})
 	own := m.cluster.Config()
-	equal(t, "state without quorum", queryServers(t.Context(), clients{own}, []string{m.ClientURL})[m.ClientURL], nil)
-	equal(t, "link", m.link(own, recovery.Answers), recovery.Link{State: recovery.Answers, Cluster: last.ClusterId, HasData: true})
-	equal(t, "overrides", downOverrides(t.Context(), clients{own}, "/events#"+m.ClientURL, nil), map[string][]string{"/events": {m.ClientURL}})
+	expect.Equal(t, "state without quorum", queryServers(t.Context(), clients{own}, []string{m.ClientURL})[m.ClientURL], nil)
+	expect.Equal(t, "link", m.link(own, recovery.Answers), recovery.Link{State: recovery.Answers, Cluster: last.ClusterId, HasData: true})
+	expect.Equal(t, "overrides", downOverrides(t.Context(), clients{own}, "/events#"+m.ClientURL, nil),
+		map[string][]string{"/events": {m.ClientURL}})
 
 	m.cluster.Kill()
 	expect.Contains(t, m.link(own, recovery.Closed).Err, "connection refused")
@@ -125,19 +125,12 @@ func TestAWrongCertificateIsNotAStoppedMember(t *testing.T) {
 	}
 }
 
-func equal[T any](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", what, diff)
-	}
-}
-
 func TestSlowAPIServerIsAwaitedOnlyIfItsEtcdRuns(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
 	config, servers := m.cluster.Config(), []string{m.ClientURL}
 	slow := func(ctx context.Context) error { return timer.Sleep(ctx, 2*noEtcdTimeout) }
-	equal(t, "ready with etcd", checkReady(t.Context(), config, servers, slow) == nil, true)
+	expect.Equal(t, "ready with etcd", checkReady(t.Context(), config, servers, slow) == nil, true)
 
 	m.cluster.Kill()
 	var end error
@@ -146,8 +139,8 @@ func TestSlowAPIServerIsAwaitedOnlyIfItsEtcdRuns(t *testing.T) {
 		end = ctx.Err()
 		return end
 	}
-	equal(t, "ready without etcd", checkReady(t.Context(), config, servers, hangs) == nil, false)
-	equal(t, "the probe ends before its deadline", errors.Is(end, context.Canceled), true)
+	expect.Equal(t, "ready without etcd", checkReady(t.Context(), config, servers, hangs) == nil, false)
+	expect.Equal(t, "the probe ends before its deadline", errors.Is(end, context.Canceled), true)
 }
 
 func TestExternalEtcdIsDetectedOrReportedAsUnknown(t *testing.T) {
@@ -161,7 +154,7 @@ func TestExternalEtcdIsDetectedOrReportedAsUnknown(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	queryKubeadmServers(ended, m.client, s)
-	equal(t, "unknown after a failed request", s.KubeadmUnread, true)
+	expect.Equal(t, "unknown after a failed request", s.KubeadmUnread, true)
 	setKubeadmServers(s, []byte("k8s:enc:aescbc:v1:key:data"))
-	equal(t, "unknown if encrypted", s.KubeadmUnread, true)
+	expect.Equal(t, "unknown if encrypted", s.KubeadmUnread, true)
 }

@@ -69,8 +69,8 @@ func TestHostsWithOneNameAreRefusedBeforeAnyChange(t *testing.T) {
 		}
 		expect.NoError(t, s.hosts.Set(named))
 
-		equal(t, named+": is refused", errors.Is(s.logIn(t.Context()), fail.ErrUnsafe), want.isRefused)
-		equal(t, named+": warns", strings.Contains(out.String(), "would count as one"), want.warns)
+		expect.Equal(t, named+": is refused", errors.Is(s.logIn(t.Context()), fail.ErrUnsafe), want.isRefused)
+		expect.Equal(t, named+": warns", strings.Contains(out.String(), "would count as one"), want.warns)
 	}
 }
 

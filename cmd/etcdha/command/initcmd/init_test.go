@@ -29,12 +29,12 @@ func TestEitherKeyOpensTheFirstBackup(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Contains(t, out, "restored and compared", "accepted a test event", "Save "+recoveryKey+" in your password manager",
 		"etcdha daemon --config")
-	equal(t, "the webhook got an event", events.Load() > 0, true)
-	equal(t, "shown secret", regexp.MustCompile("t0ken|AGE-SECRET-KEY").FindString(out+read(t, configFile)), "")
+	expect.Equal(t, "the webhook got an event", events.Load() > 0, true)
+	expect.Equal(t, "shown secret", regexp.MustCompile("t0ken|AGE-SECRET-KEY").FindString(out+read(t, configFile)), "")
 	for _, name := range []string{"etc", configFile, nodeKey, recoveryKey, "etc/secrets/etcdha/webhook", "etc/secrets/etcdha/sign-key"} {
 		info, err := os.Stat(name)
 		expect.NoError(t, err)
-		equal(t, "rights of others to "+name, info.Mode()&0o077, 0)
+		expect.Equal(t, "rights of others to "+name, info.Mode()&0o077, 0)
 	}
 
 	backups, err := filepath.Glob("backups/shop/*/snapshots/*/db.*")
@@ -71,7 +71,7 @@ func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
 		_, err = runInit(t, "--endpoints="+endpoint, "--store=backups", "--cluster=shop", "--recovery-key="+file)
 		expect.Contains(t, err, "this cluster already has backup keys", want)
 	}
-	equal(t, "files", filesHere(t), before)
+	expect.Equal(t, "files", filesHere(t), before)
 
 	expect.NoError(t, os.Rename("note", recoveryKey))
 	configure(t, endpoint, "")
@@ -94,7 +94,7 @@ func TestAPostQuantumRecoveryKeySetsUpANodeAndItsSuccessor(t *testing.T) {
 
 	expect.NoError(t, os.RemoveAll("etc"))
 	configure(t, endpoint, "")
-	equal(t, "the node key of the successor", read(t, nodeKey), first)
+	expect.Equal(t, "the node key of the successor", read(t, nodeKey), first)
 }
 
 func TestAMistakeOrADryRunWritesNothing(t *testing.T) {
@@ -113,7 +113,7 @@ func TestAMistakeOrADryRunWritesNothing(t *testing.T) {
 	out, err := runInit(t, endpoints, "--store=backups", "--cluster=shop", "--dry-run")
 	expect.NoError(t, err)
 	expect.Contains(t, out, `name: "shop"`)
-	equal(t, "files", filesHere(t), map[string]string{"notes.txt": "not a key"})
+	expect.Equal(t, "files", filesHere(t), map[string]string{"notes.txt": "not a key"})
 }
 
 func TestASecondRunRefusesFlagsThatItWouldIgnore(t *testing.T) {
@@ -138,7 +138,7 @@ func TestASecondRunRefusesFlagsThatItWouldIgnore(t *testing.T) {
 		_, err = runInit(t, "--dry-run", flag+"="+values.other)
 		expect.Contains(t, err, "does not match "+flag)
 	}
-	equal(t, "files", filesHere(t), before)
+	expect.Equal(t, "files", filesHere(t), before)
 
 	expect.NoError(t, os.Remove(recoveryKey)) // as init has asked
 	_, err = runInit(t, "--dry-run", "--recovery-key="+recoveryKey)
@@ -156,7 +156,7 @@ func TestAnInterruptedRunKeepsItsSecrets(t *testing.T) {
 	_, err := runInit(t, "--endpoints="+endpoint, "--store=backups", "--webhook="+endpoint+"/other")
 	expect.Contains(t, err, "webhook already exists, and its content is different")
 	configure(t, endpoint, endpoint+"/hook")
-	equal(t, "files", filesHere(t), before)
+	expect.Equal(t, "files", filesHere(t), before)
 }
 
 func TestOnlyAnUnchangedConfigurationOfThePackageIsReplaced(t *testing.T) {
@@ -166,12 +166,12 @@ func TestOnlyAnUnchangedConfigurationOfThePackageIsReplaced(t *testing.T) {
 	write(t, configFile, edited)
 	_, err := runInit(t, "--endpoints="+endpoint, "--store=backups")
 	expect.Contains(t, err, "misspelled")
-	equal(t, "files", filesHere(t), map[string]string{configFile: edited})
+	expect.Equal(t, "files", filesHere(t), map[string]string{configFile: edited})
 
 	packaged := "# A comment of an earlier version.\n" + systemd.Config
 	write(t, configFile, packaged)
 	configure(t, endpoint, "")
-	equal(t, "saved file", read(t, configFile+".packaged"), packaged)
+	expect.Equal(t, "saved file", read(t, configFile+".packaged"), packaged)
 	expect.Contains(t, read(t, configFile), `name: "shop"`)
 }
 
@@ -192,7 +192,7 @@ func TestVariablesOfTheShellGetIntoTheConfiguration(t *testing.T) {
 	out, err := runInit(t, "--endpoints="+etcdtest.Start(t, nil), "--store=s3://bucket/etcd", "--dry-run")
 	expect.NoError(t, err)
 	expect.Contains(t, out, "region=eu-north-1", "endpoint=http", `secretKeyFile: "secrets/etcdha/secretKey"`)
-	equal(t, "the secret is shown", strings.Contains(out, "s3cret"), false)
+	expect.Equal(t, "the secret is shown", strings.Contains(out, "s3cret"), false)
 }
 
 func TestOnlyTheProofOfANewMemberIsQuiet(t *testing.T) {
@@ -213,7 +213,7 @@ func TestOnlyTheProofOfANewMemberIsQuiet(t *testing.T) {
 		expect.NoError(t, err)
 
 		expect.Contains(t, out, "restored and compared", `"Failure":null`)
-		equal(t, "events of the step "+step, events.Load(), want)
+		expect.Equal(t, "events of the step "+step, events.Load(), want)
 	}
 }
 
@@ -235,7 +235,7 @@ func TestOnlyAPostponedAuditIsScheduledLater(t *testing.T) {
 		"turned off by the user":    {written + "    audit: {schedule: \"off\"}\n", false},
 	} {
 		write(t, configFile, c.text)
-		equal(t, name+": is postponed", hostservice.HasPostponedAudit(configFile), c.isPostponed)
+		expect.Equal(t, name+": is postponed", hostservice.HasPostponedAudit(configFile), c.isPostponed)
 
 		expect.NoError(t, hostservice.ScheduleAudit(configFile))
 
@@ -243,7 +243,7 @@ func TestOnlyAPostponedAuditIsScheduledLater(t *testing.T) {
 		if c.isPostponed {
 			want = scheduled
 		}
-		equal(t, name, read(t, configFile), want)
+		expect.Equal(t, name, read(t, configFile), want)
 	}
 }
 
@@ -270,6 +270,6 @@ func TestInitNamesAPostponedAuditOnAGrownControlPlane(t *testing.T) {
 
 		s.warnOfPostponedAudit(f, func(config.Cluster) int { return c.members })
 
-		equal(t, name, strings.Contains(screen.String(), "is not scheduled"), c.isNamed)
+		expect.Equal(t, name, strings.Contains(screen.String(), "is not scheduled"), c.isNamed)
 	}
 }

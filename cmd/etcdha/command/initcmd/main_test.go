@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
@@ -105,11 +104,4 @@ func filesHere(t *testing.T) map[string]string {
 		return err
 	}))
 	return all
-}
-
-func equal[T any](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", what, diff)
-	}
 }

@@ -48,7 +48,7 @@ func TestThePolicyGrantsOnlyWhatTheStoreNeeds(t *testing.T) {
 				got = append(got, strings.TrimSuffix(fmt.Sprint(s.Resource, " ", s.Condition), " map[]"))
 			}
 		}
-		equal(t, c.action+" with "+c.query, got, c.want)
+		expect.Equal(t, c.action+" with "+c.query, got, c.want)
 	}
 
 	_, err := runInit(t, "--print=policy", "--store=backups")

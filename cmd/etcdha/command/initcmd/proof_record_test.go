@@ -15,9 +15,9 @@ import (
 func TestOnlyMissingKeysAndUnreadFilesAreARisk(t *testing.T) {
 	warning := snapshot.Check{Name: "alerts", Verdict: snapshot.NotComparable}
 
-	equal(t, "a warning", hasRisk(snapshot.Checks{warning}), false)
-	equal(t, "a missing key", hasRisk(snapshot.Checks{warning, {LacksKeys: true}}), true)
-	equal(t, "unread files", hasRisk(snapshot.Checks{{FilesUnread: true}}), true)
+	expect.Equal(t, "a warning", hasRisk(snapshot.Checks{warning}), false)
+	expect.Equal(t, "a missing key", hasRisk(snapshot.Checks{warning, {LacksKeys: true}}), true)
+	expect.Equal(t, "unread files", hasRisk(snapshot.Checks{{FilesUnread: true}}), true)
 }
 
 func TestAProofThatHasJustPassedIsNotRepeated(t *testing.T) {
@@ -43,26 +43,26 @@ func TestAProofThatHasJustPassedIsNotRepeated(t *testing.T) {
 			return passes, nil
 		})
 		expect.NoError(t, err)
-		equal(t, "reused", isReused, !hasRun)
+		expect.Equal(t, "reused", isReused, !hasRun)
 		return hasRun
 	}
 
-	equal(t, "the first init proves", proves(), true)
-	equal(t, "init --hosts proves again", proves("cp2"), false)
+	expect.Equal(t, "the first init proves", proves(), true)
+	expect.Equal(t, "init --hosts proves again", proves("cp2"), false)
 
 	for _, name := range []string{configFile, nodeKey, "etc/secrets/etcdha/webhook", encryption} {
 		write(t, name, read(t, name)+"\n")
-		equal(t, "it proves after a change of "+name, proves("cp2"), true)
+		expect.Equal(t, "it proves after a change of "+name, proves("cp2"), true)
 	}
 
 	expect.NoError(t, os.Remove(encryption))
-	equal(t, "it proves after the loss of a kept file", proves("cp2"), true)
+	expect.Equal(t, "it proves after the loss of a kept file", proves("cp2"), true)
 
 	old := cmdline.Now().Add(-proofLifetime)
 	expect.NoError(t, os.Chtimes("record", old, old))
-	equal(t, "it proves after an hour", proves("cp2"), true)
+	expect.Equal(t, "it proves after an hour", proves("cp2"), true)
 
 	passes = false
-	equal(t, "init without --hosts proves again", proves(), true)
-	equal(t, "init --hosts proves after that has failed", proves("cp2"), true)
+	expect.Equal(t, "init without --hosts proves again", proves(), true)
+	expect.Equal(t, "init --hosts proves after that has failed", proves("cp2"), true)
 }
