@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -120,7 +121,7 @@ func (o *observation) endpointOf(hostAt func(address string) string) string {
 // addresses returns the non-loopback IP addresses of the endpoint. If there are none, it returns the host name.
 func (e *endpoint) addresses() []string {
 	// On this host, /etc/hosts may map the endpoint's name to a loopback address.
-	addresses := slices.DeleteFunc(slices.Clone(e.resolved), etcdclient.IsLoopback)
+	addresses := slices.DeleteFunc(slices.Clone(e.resolved), ipaddress.IsLoopback)
 	if len(addresses) == 0 {
 		host, _, _ := net.SplitHostPort(e.address)
 		addresses = []string{host}
@@ -138,7 +139,7 @@ func (o *observation) ownerOf(address string) string {
 		has := func(m membership.Member) bool {
 			return slices.Contains(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...), address)
 		}
-		if i := slices.IndexFunc(o.etcd.Members, has); i >= 0 && !etcdclient.IsLoopback(address) {
+		if i := slices.IndexFunc(o.etcd.Members, has); i >= 0 && !ipaddress.IsLoopback(address) {
 			return o.hostOf(&o.etcd.Members[i])
 		}
 	}

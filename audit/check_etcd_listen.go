@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -70,7 +71,7 @@ func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 }
 
 func isLoopbackURL(u string) bool {
-	return slices.ContainsFunc(etcdclient.Hosts(u), etcdclient.IsLoopback)
+	return slices.ContainsFunc(etcdclient.Hosts(u), ipaddress.IsLoopback)
 }
 
 // etcdProcesses returns the known etcd processes. If the settings of any member are unknown, it marks the check as not checked.

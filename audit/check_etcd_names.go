@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -29,12 +30,12 @@ func judgeCertificateNames(o *observation, r *Result) {
 		value, _ := c.flag("etcd-servers")
 		secure := slices.DeleteFunc(etcdservers.Split(value), func(u string) bool { return !strings.HasPrefix(u, "https://") })
 		for _, host := range etcdclient.Hosts(secure...) {
-			if slices.Contains(advertised, host) && !etcdclient.IsLoopback(host) {
+			if slices.Contains(advertised, host) && !ipaddress.IsLoopback(host) {
 				continue
 			}
 
 			node := c.node
-			if !etcdclient.IsLoopback(host) {
+			if !ipaddress.IsLoopback(host) {
 				node = o.nodeNamed(host)
 			}
 

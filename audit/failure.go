@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/status"
@@ -154,7 +155,7 @@ func (f *failure) etcdServers(c *component) (lost, all int) {
 	value, _ := c.flag("etcd-servers")
 	servers := etcdclient.Hosts(etcdservers.Split(value)...)
 	for _, host := range servers {
-		if etcdclient.IsLoopback(host) { // this member runs on the apiserver's own host
+		if ipaddress.IsLoopback(host) { // this member runs on the apiserver's own host
 			continue
 		}
 		if slices.ContainsFunc(f.members, func(m *membership.Member) bool { return slices.Contains(etcdclient.Hosts(m.ClientURLs...), host) }) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -76,7 +77,7 @@ func (o *observation) hostOf(m *membership.Member) string {
 	if len(hosts) == 0 {
 		return m.Label()
 	}
-	if o.thisHost.name != "" && (etcdclient.IsLoopback(hosts[0]) || slices.Contains(o.thisHost.addresses, hosts[0])) {
+	if o.thisHost.name != "" && (ipaddress.IsLoopback(hosts[0]) || slices.Contains(o.thisHost.addresses, hosts[0])) {
 		return o.thisHost.name
 	}
 	return hosts[0]

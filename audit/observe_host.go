@@ -161,7 +161,8 @@ func (o *observation) dropUnrelated() {
 
 // hasRemoteURL reports whether a member advertises a non-loopback URL.
 func hasRemoteURL(m membership.Member) bool {
-	return slices.ContainsFunc(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...), func(host string) bool { return !etcdclient.IsLoopback(host) })
+	hosts := etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...)
+	return slices.ContainsFunc(hosts, func(host string) bool { return !ipaddress.IsLoopback(host) })
 }
 
 // readSettings reads the configuration files and certificates of a component. root is the directory that the component sees as /.
@@ -327,7 +328,7 @@ func (o *observation) findSharedAddress() *endpoint {
 
 	for _, c := range o.clients {
 		host, _, err := net.SplitHostPort(c.server)
-		if err == nil && !etcdclient.IsLoopback(host) && o.nodeAt(host) == "" && o.serverAt(host) == "" {
+		if err == nil && !ipaddress.IsLoopback(host) && o.nodeAt(host) == "" && o.serverAt(host) == "" {
 			return &endpoint{address: c.server, source: c.file}
 		}
 	}

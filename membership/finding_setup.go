@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // findVersions looks for bugs that affect changes of the membership, and for
@@ -92,7 +93,7 @@ func findURLs(o *Observation) []Finding {
 
 	members := o.Listed()
 	remote := slices.ContainsFunc(members, func(m *Member) bool {
-		return slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), func(host string) bool { return !etcdclient.IsLoopback(host) })
+		return slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), func(host string) bool { return !ipaddress.IsLoopback(host) })
 	})
 
 	var found []Finding
@@ -108,7 +109,7 @@ func findURLs(o *Observation) []Finding {
 				case ip != nil && ip.IsUnspecified():
 					add(finding.ClientURLUnspecified, "%s tells clients to use %s, which is not an address that they can connect to",
 						m.Label(), u)
-				case etcdclient.IsLoopback(host) && remote && len(members) > 1:
+				case ipaddress.IsLoopback(host) && remote && len(members) > 1:
 					add(finding.ClientURLLoopback, "%s tells clients to use %s, which works only on the member's own host", m.Label(), u)
 				case m.Status == nil && o.commands.InPods(): // a pod that does not run has no address
 				case slices.Contains(m.Unresolved, host):

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -122,7 +123,7 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 }
 
 func onlyLoopback(urls []string) bool {
-	return !slices.ContainsFunc(etcdclient.Hosts(urls...), func(host string) bool { return !etcdclient.IsLoopback(host) })
+	return !slices.ContainsFunc(etcdclient.Hosts(urls...), func(host string) bool { return !ipaddress.IsLoopback(host) })
 }
 
 // checkPorts refuses peer URLs with the port on which members serve clients.

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/kubeobject"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // stackedPods is the key prefix of the mirror pods of kubeadm's stacked etcd. The rest of each key is the node name.
@@ -172,7 +173,7 @@ func (o *Observation) Layout() advice.Layout {
 		hosts = append(hosts, append(etcdclient.Hosts(m.PeerURLs...), "")[0])
 	}
 
-	isLocal := len(hosts) > 1 && slices.ContainsFunc(hosts, etcdclient.IsLoopback)
+	isLocal := len(hosts) > 1 && slices.ContainsFunc(hosts, ipaddress.IsLoopback)
 	slices.Sort(hosts)
 	sharesHost := len(slices.Compact(hosts)) < len(o.Listed())
 

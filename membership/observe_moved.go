@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // Members contact each other at the peer URLs in the member list, regardless of their flags. A member whose host gets a
@@ -69,7 +70,7 @@ func (o *Observation) otherAddress(m *Member) string {
 	if !o.HasQuorum {
 		at = etcdclient.Hosts(m.Endpoint)
 	}
-	at = slices.DeleteFunc(at, etcdclient.IsLoopback)
+	at = slices.DeleteFunc(at, ipaddress.IsLoopback)
 
 	named := func(host string) bool { return slices.Contains(etcdclient.Hosts(m.PeerURLs...), host) }
 	if m.Status == nil || len(at) == 0 || onlyLoopback(m.PeerURLs) || slices.ContainsFunc(at, named) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // This file decides whether a cluster that begins a lineage has replaced an earlier cluster.
@@ -46,7 +47,7 @@ func (m *Member) hasAddressOf(o Origin) bool {
 	}
 
 	isOurs := func(url string) bool {
-		return slices.Contains(ours, url) && (host == o.Host || !slices.ContainsFunc(etcdclient.Hosts(url), etcdclient.IsLoopback))
+		return slices.Contains(ours, url) && (host == o.Host || !slices.ContainsFunc(etcdclient.Hosts(url), ipaddress.IsLoopback))
 	}
 	for _, urls := range o.ClientURLs {
 		if slices.ContainsFunc(urls, isOurs) {

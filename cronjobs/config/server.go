@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	socket "github.com/etcdha/etcdha/internal/listen"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // Server configures the HTTP server for the status page, metrics and health checks. The server uses either TLS or a
@@ -76,7 +77,7 @@ func (r *reader) checkAddress(s *Server, listen value) {
 		r.reject(listen, "the port must be a number from 1 to 65535", "write for example 127.0.0.1:2391")
 	case host != "" && !httpguts.ValidHostHeader(host):
 		r.reject(listen, "the host must be an IP address or a hostname", "write for example 127.0.0.1:2391")
-	case !IsLoopback(host) && s.TokenFile == "" && s.ClientCAFile == "":
+	case !ipaddress.IsLoopback(host) && s.TokenFile == "" && s.ClientCAFile == "":
 		r.reject(listen, "anyone who can reach this address could read the status page and the metrics",
 			"set tokenFile or clientCAFile, or listen on 127.0.0.1")
 	}
@@ -91,12 +92,6 @@ func (s Server) HostPort() (host string, port int, err error) {
 		number = 0
 	}
 	return host, int(number), err
-}
-
-// IsLoopback reports whether a host is localhost or a loopback address. It does not resolve names.
-func IsLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // checkKeyPair reports an error if only one of certFile and keyFile is set.

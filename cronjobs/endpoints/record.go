@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -94,7 +95,7 @@ func sourceAddress(urls []string) (address string) {
 	for _, url := range urls {
 		own, _ := host.PeerURLLike(url) // if this member has no route, try the next member
 		for _, address = range etcdclient.Hosts(own...) {
-			if !etcdclient.IsLoopback(address) {
+			if !ipaddress.IsLoopback(address) {
 				return address
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -205,7 +206,7 @@ func (in *Installation) omitOldHost(host *Installation) (omitted []string) {
 
 	server := config.Server{Listen: textOf(get(root, "server", "listen"))}
 	address, port, _ := server.HostPort() // port is 0 for a Unix socket
-	fitsAll := address == "" || config.IsLoopback(address) || net.ParseIP(address).IsUnspecified()
+	fitsAll := address == "" || ipaddress.IsLoopback(address) || net.ParseIP(address).IsUnspecified()
 	if port != 0 && !fitsAll {
 		omitted = append(omitted, "server.listen: "+server.Listen)
 		remove(root, "server")

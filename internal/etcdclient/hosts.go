@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/url"
 	"slices"
+
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // Hosts returns the host name of each URL. It skips URLs that have no host name.
@@ -17,15 +19,9 @@ func Hosts(urls ...string) []string {
 	return hosts
 }
 
-// IsLoopback reports whether a host is localhost or a loopback address. It does not resolve names.
-func IsLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
 // OnLoopback reports whether an endpoint is a loopback URL or a Unix socket, which only the local host can reach.
 func OnLoopback(endpoint string) bool {
-	return IsSocket(endpoint) || slices.ContainsFunc(Hosts(endpoint), IsLoopback)
+	return IsSocket(endpoint) || slices.ContainsFunc(Hosts(endpoint), ipaddress.IsLoopback)
 }
 
 // Identifying returns the URLs of a and b that identify a machine. A clone keeps the host name, so only the URLs with IP

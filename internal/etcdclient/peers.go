@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // peer is an entry in the member list that etcd serves at its peer URL.
@@ -34,7 +35,7 @@ func peerURL(endpoint string, secure bool) string {
 		return ""
 	}
 
-	if IsLoopback(host) {
+	if ipaddress.IsLoopback(host) {
 		for _, member := range datadir.Running() {
 			flags := etcdflags.OfProcess(member.PID)
 			clients, _ := etcdflags.Value(flags, "listen-client-urls")

@@ -71,7 +71,7 @@ func IsLoopbackName(ctx context.Context, endpoint string) bool {
 	}
 
 	addresses := resolve(ctx, endpoint)
-	return len(addresses) > 0 && !slices.ContainsFunc(addresses, func(address string) bool { return !etcdclient.IsLoopback(address) })
+	return len(addresses) > 0 && !slices.ContainsFunc(addresses, func(address string) bool { return !ipaddress.IsLoopback(address) })
 }
 
 // CheckOwnName returns an error if endpoint, the URL of this host's member, has a name that resolves to a loopback address at which

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/util/keyutil"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -208,7 +209,7 @@ func (c Certificate) sharedNames() []string {
 	for _, ip := range like.IPAddresses {
 		names = append(names, ip.String())
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return c.belongsToOtherMember(name) || etcdclient.IsLoopback(name) })
+	return slices.DeleteFunc(names, func(name string) bool { return c.belongsToOtherMember(name) || ipaddress.IsLoopback(name) })
 }
 
 // missingNames returns the shared names, such as a load balancer's name, that the installed certificate lacks. The

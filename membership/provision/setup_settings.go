@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -164,7 +165,7 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 	switch isPeerHost := old == hostOf(n.Model.PeerURLs); {
 	case isAdvertised && (isAny || isPeerHost), isPeerHost && listensAtPeer:
 		return peer
-	case isAny, etcdclient.IsLoopback(old), slices.Contains(n.Model.SharedHosts, old):
+	case isAny, ipaddress.IsLoopback(old), slices.Contains(n.Model.SharedHosts, old):
 		return old
 	}
 

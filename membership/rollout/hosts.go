@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
@@ -122,7 +122,7 @@ func (h *machine) setting(name string) string {
 func (h *machine) has(ctx context.Context, address string) bool {
 	// A name that resolves to a loopback address stands for the machine on which this process runs. For example, Debian's
 	// /etc/hosts maps a machine's own name to 127.0.1.1.
-	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
+	if resolved, _ := host.LookupHost(ctx, address); !ipaddress.IsLoopback(address) && slices.ContainsFunc(resolved, ipaddress.IsLoopback) {
 		return h.IsHere || h == h.rollout.local
 	}
 	return host.Identity{Addresses: h.Addresses, Aliases: h.aliases}.IsAt(ctx, address)
@@ -164,7 +164,7 @@ func (h *machine) inspect(ctx context.Context) error {
 // hostAt returns the host that has the given address, or nil if this process has not logged in to such a host.
 func (r *Rollout) hostAt(ctx context.Context, address string) *machine {
 	for _, h := range r.hosts {
-		if address != "" && !etcdclient.IsLoopback(address) && h.has(ctx, address) {
+		if address != "" && !ipaddress.IsLoopback(address) && h.has(ctx, address) {
 			return h
 		}
 	}

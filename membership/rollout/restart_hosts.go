@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -94,7 +95,7 @@ func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *m
 	}
 
 	addresses := slices.Compact(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
-	addresses = slices.DeleteFunc(addresses, etcdclient.IsLoopback)
+	addresses = slices.DeleteFunc(addresses, ipaddress.IsLoopback)
 	if len(addresses) == 0 {
 		return r.hostOfLocalMember(m)
 	}
@@ -124,7 +125,7 @@ func (r *Restarts) hostOfLocalMember(m *membership.Member) (*machine, error) {
 
 // hostOf returns the host that has the given address, and logs in to it if necessary.
 func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, error) {
-	isLoopback := etcdclient.IsLoopback(address)
+	isLoopback := ipaddress.IsLoopback(address)
 	switch {
 	case r.local != nil && (isLoopback || r.local.has(ctx, address)):
 		return r.local, nil

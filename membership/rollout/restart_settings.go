@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -59,7 +60,7 @@ func (t *hostTask) describeSettings() string {
 // hasOwnAddress reports whether a comma-separated list of URLs contains a host-specific address.
 func hasOwnAddress(value string) bool {
 	return slices.ContainsFunc(etcdclient.Hosts(strings.Split(value, ",")...), func(host string) bool {
-		return !etcdclient.IsLoopback(host) && !net.ParseIP(host).IsUnspecified()
+		return !ipaddress.IsLoopback(host) && !net.ParseIP(host).IsUnspecified()
 	})
 }
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -64,6 +64,6 @@ func (c *Configured) seemsForeign(h *Host) bool {
 // listsPeer reports whether the data or the settings of h name a member that runs on the other host.
 func (h *Host) listsPeer(other *Host) bool {
 	return slices.ContainsFunc(h.knownMembers(), func(m dbfile.Member) bool {
-		return other.runs(m) && !slices.ContainsFunc(addressesOf(m), etcdclient.IsLoopback)
+		return other.runs(m) && !slices.ContainsFunc(addressesOf(m), ipaddress.IsLoopback)
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -53,7 +54,7 @@ func (v *View) isOfOtherHosts(s *State) bool {
 		addresses = append(addresses, addressesOf(m)...)
 	}
 
-	mayBeOwnHost := func(address string) bool { return etcdclient.IsLoopback(address) || v.hostAt(address) != nil }
+	mayBeOwnHost := func(address string) bool { return ipaddress.IsLoopback(address) || v.hostAt(address) != nil }
 	return v.Backup.Cluster != s.Cluster && len(addresses) > 0 && !slices.ContainsFunc(addresses, mayBeOwnHost)
 }
 

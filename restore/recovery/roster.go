@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -201,7 +201,7 @@ func (v *View) Undiscovered() []string {
 
 	slices.Sort(all)
 	return filter(slices.Compact(all), func(address string) bool {
-		return !etcdclient.IsLoopback(address) && v.hostAt(address) == nil && v.unreachableAt(address) == nil
+		return !ipaddress.IsLoopback(address) && v.hostAt(address) == nil && v.unreachableAt(address) == nil
 	})
 }
 

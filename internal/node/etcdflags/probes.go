@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 )
 
 // updateReferences updates the other places where a kubeadm manifest contains the value of a changed setting: the
@@ -65,12 +66,10 @@ func serves(listener string, probe url.URL) bool {
 
 	own := l.Hostname()
 	wanted := probe.Hostname()
-	isNodeAddress := wanted == "" && !isLoopback(own)
+	isNodeAddress := wanted == "" && !ipaddress.IsLoopback(own)
 	isAlias := slices.Contains(loopbackNames, own) && slices.Contains(loopbackNames, wanted)
 	isImplied := isNodeAddress || isAlias
 	return own == wanted || net.ParseIP(own).IsUnspecified() || isImplied
 }
 
 var loopbackNames = []string{"127.0.0.1", "localhost"}
-
-func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }

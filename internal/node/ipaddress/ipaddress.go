@@ -23,6 +23,9 @@ func All() ([]net.IP, error) {
 	return all, nil
 }
 
+// IsLoopback reports whether a host is localhost or a loopback address. It does not resolve names.
+func IsLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
 // IsOwn reports whether ip is a loopback address or an address of this host. It also works where [All] fails.
 func IsOwn(ip net.IP) bool {
 	if ip == nil || ip.IsLoopback() {

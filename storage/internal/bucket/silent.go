@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/silence"
 )
 
@@ -62,5 +63,5 @@ func impatient(dial dialFunc) dialFunc {
 // of a cloud, and the SDKs give up on it by themselves.
 func isMetadataService(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
-	return isLocal(host) && host != "localhost" && !net.ParseIP(host).IsLoopback()
+	return isLocal(host) && !ipaddress.IsLoopback(host)
 }

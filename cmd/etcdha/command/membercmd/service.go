@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
@@ -67,5 +68,5 @@ func hostsOfSteps(steps []membership.Step, kinds ...quorum.Kind) (all []string) 
 	}
 
 	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), etcdclient.IsLoopback)
+	return slices.DeleteFunc(slices.Compact(all), ipaddress.IsLoopback)
 }
