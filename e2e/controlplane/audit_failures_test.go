@@ -75,7 +75,7 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 	cut := time.Now()
 	const limit = 10 * time.Second
 	late := fmt.Sprint((limit + slack).Seconds()) // its process has to start, too
-	alone := h.start("timeout", late, tool("etcdha"), "audit", "--kubeconfig="+superAdmin, "--timeout="+limit.String())
+	alone := h.start("timeout", late, tool("etcdha"), "audit", "--kubeconfig="+superAdmin, "--wait="+limit.String())
 
 	for _, cost := range costs { // the shortest time first
 		if works[cost.Part] == nil {

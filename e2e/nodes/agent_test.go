@@ -13,7 +13,7 @@ import (
 
 const (
 	agentManifest = "/etc/kubernetes/manifests/etcdha-follow.yaml"
-	installAgent  = "etcdha apiserver install --period 2s --settle 4s --timeout 5m --render "
+	installAgent  = "etcdha apiserver install --interval 2s --settle 4s --wait 5m --render "
 	agentMetrics  = "curl -sS --insecure https://127.0.0.1:8383/metrics"
 
 	agentReadiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"

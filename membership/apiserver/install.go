@@ -52,8 +52,7 @@ func (a *Agent) check() error {
 func (a *Agent) command(name string) []string {
 	line := []string{name, "apiserver", "follow", "--file=" + a.Follow, "--copies=" + a.Copies, "--listen=" + a.Listen}
 	if a.Timeout != 0 {
-		// Pass --timeout, because older etcdha images do not know the flag's newer name, --wait.
-		line = append(line, "--timeout="+a.Timeout.String())
+		line = append(line, "--wait="+a.Timeout.String())
 	}
 	if a.Kubeconfig != "" {
 		line = append(line, "--kubeconfig="+a.Kubeconfig)

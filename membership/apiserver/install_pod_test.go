@@ -242,7 +242,7 @@ func TestPodOfLinkedManifest(t *testing.T) {
 		if mounts["/srv/kube"] != "rw" || mounts["/etc/kubernetes/manifests"] != "ro" {
 			t.Errorf("%s: mounts: %v", link, mounts)
 		}
-		if c := p.Spec.Containers[0]; len(c.SecurityContext.Capabilities.Add) == 0 || !slices.Contains(c.Command, "--timeout=10m0s") {
+		if c := p.Spec.Containers[0]; len(c.SecurityContext.Capabilities.Add) == 0 || !slices.Contains(c.Command, "--wait=10m0s") {
 			t.Errorf("%s: container %+v", link, c)
 		}
 		// An agent that is stopped during a rewiring may wait for two restarts.

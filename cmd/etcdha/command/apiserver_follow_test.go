@@ -129,7 +129,7 @@ func TestInstallUsesTheLocalApiserverSettings(t *testing.T) {
 		t.Fatal(absErr)
 	}
 	for _, line := range []string{
-		"    - --copies=" + copies + "\n", "    - --timeout=10m0s\n", "terminationGracePeriodSeconds: 1265\n",
+		"    - --copies=" + copies + "\n", "    - --wait=10m0s\n", "terminationGracePeriodSeconds: 1265\n",
 		"    - --kubeconfig=/etc/kubernetes/admin.conf\n", "      path: /etc/kubernetes/admin.conf\n",
 		"    - --file=/etc/kubernetes/manifests/kube-apiserver.yaml\n", "    - --settle=1m0s\n", "image: registry.example.com/etcdha:v1\n",
 		"      path: /etc/kubernetes/pki\n",

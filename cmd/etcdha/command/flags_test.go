@@ -119,7 +119,6 @@ func TestHelpHidesOldSpellings(t *testing.T) {
 	for page, flags := range map[string]struct{ shown, old string }{
 		"apiserver follow": {"--interval", "--period"},
 		"apiserver rewire": {"--wait", "--timeout"},
-		"loadbalancer":     {"--apiserver", "--server"},
 		"restore rehearse": {"--encryption-config", "--encryption-provider-config"},
 		"s3":               {"--s3-rate-limit", "--rate-limit"},
 	} {

@@ -29,7 +29,7 @@ func TestLoadbalancerWithoutAnswers(t *testing.T) {
 	bastion := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer bastion.Close()
 	address := bastion.Listener.Addr().String()
-	file, warning := printedFront(t, "--server="+address)
+	file, warning := printedFront(t, "--apiserver="+address)
 	for _, want := range []string{"TO DO before haproxy starts", "https://" + address + "/readyz", "\n    # default-server crt "} {
 		if !strings.Contains(file, want) {
 			t.Errorf("the file lacks %q:\n%s", want, file)

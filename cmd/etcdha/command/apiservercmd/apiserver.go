@@ -102,7 +102,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.DurationFlag{
 			Name:        "wait",
-			Aliases:     []string{"timeout"},
+			Aliases:     []string{"timeout"}, // installed units and pods have this name
 			Destination: &o.timeout,
 			Value:       apiserver.DefaultTimeout,
 			Action:      cmdline.Positive("wait"),

@@ -50,7 +50,7 @@ func (o *followOptions) agentFlags() []cli.Flag {
 				"an empty value disables this"},
 		&cli.DurationFlag{
 			Name:        "interval",
-			Aliases:     []string{"period"},
+			Aliases:     []string{"period"}, // installed units and pods have this name
 			Destination: &o.period,
 			Value:       apiserver.DefaultPeriod,
 			Action:      cmdline.Positive("interval"),
@@ -242,8 +242,7 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 		a.Timeout = site.timeout
 	}
 	if c.IsSet("interval") {
-		// Pass the flag under the name --period, because older etcdha container images do not accept --interval.
-		a.Args = append(a.Args, "--period="+o.follow.period.String())
+		a.Args = append(a.Args, "--interval="+o.follow.period.String())
 	}
 	if c.IsSet("settle") {
 		a.Args = append(a.Args, "--settle="+o.follow.settle.String())

@@ -32,7 +32,6 @@ func (o *auditSources) flags() []cli.Flag {
 		kubeconfigFlag(&o.kubeconfig),
 		&cli.DurationFlag{
 			Name:        "wait",
-			Aliases:     []string{"timeout"},
 			Destination: &o.timeout,
 			Value:       30 * time.Second,
 			Action:      cmdline.Positive("wait"),

@@ -52,7 +52,6 @@ installs nothing. The comments in the file describe the remaining setup.`,
 			},
 			&cli.StringSliceFlag{
 				Name:        "apiserver",
-				Aliases:     []string{"server"},
 				Destination: &o.servers,
 				Action:      cmdline.NoneEmpty("apiserver"),
 				Usage:       "apiserver at `IP[:PORT]`; may be repeated (default: all apiservers listed in the Kubernetes API)",
