@@ -82,8 +82,5 @@ func (s *Salvage) completeState(state State) *State {
 	return &state
 }
 
-// isComplete reports whether the snapshot has every acknowledged write. Data that was moved aside never qualifies,
-// because the cluster may have been restored and written to afterward.
-func (s *Salvage) isComplete() bool {
-	return s.Verdict == salvage.Complete && !slices.ContainsFunc(s.From, func(h *Host) bool { return h.Etcd.Data.Moved })
-}
+// isComplete reports whether the snapshot has every acknowledged write.
+func (s *Salvage) isComplete() bool { return s.Verdict == salvage.Complete }

@@ -61,9 +61,6 @@ type Data struct {
 	Pending int64            `json:"pending"` // log entries not yet applied to the db; each adds at most one revision
 	Damage  string           `json:"damage,omitempty"`
 
-	// Moved means that the files are in member.lost, where earlier versions of etcdha put them before a restore.
-	Moved bool `json:"moved,omitempty"`
-
 	// Busy means that etcd is loading or changing the files, so the other fields are unreliable.
 	Busy bool `json:"busy,omitempty"`
 
@@ -78,7 +75,7 @@ type Data struct {
 	Displaced bool `json:"-"`
 }
 
-func (d *Data) isSound() bool { return d.Damage == "" && !d.Moved && !d.Displaced }
+func (d *Data) isSound() bool { return d.Damage == "" && !d.Displaced }
 
 // RestoredRevision is the smallest jump in revision that is taken as evidence of a restore. A restore raises the
 // revision by at least twice this amount. Normal writes between two backups raise it by less than this amount.

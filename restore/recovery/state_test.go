@@ -140,7 +140,7 @@ func TestDataIsComparedWithTheBackup(t *testing.T) {
 
 func TestOnlyIntactDataInItsPlaceIsSound(t *testing.T) {
 	expect.Equal(t, "intact", new(Data).isSound(), true)
-	for name, d := range map[string]Data{"damaged": {Damage: "page 7"}, "moved": {Moved: true}, "displaced": {Displaced: true}} {
+	for name, d := range map[string]Data{"damaged": {Damage: "page 7"}, "displaced": {Displaced: true}} {
 		expect.Equal(t, name, d.isSound(), false)
 	}
 }

@@ -19,22 +19,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// movedData is the directory to which earlier versions of etcdha and their runbooks moved the data before a restore.
-const movedData = "member.lost"
-
-// findData describes etcd's data directory, or returns nil if it has no data. known is the previous result, or nil.
-func findData(ctx context.Context, dir, walDir string, known *recovery.Data) *recovery.Data {
-	if d := readData(ctx, dir, walDir, known); d != nil {
-		return d
-	}
-
-	d := readData(ctx, filepath.Join(dir, movedData), "", known)
-	if d != nil {
-		d.Moved = true
-	}
-	return d
-}
-
+// readData describes etcd's data directory, or returns nil if it has no data. known is the previous result, or nil.
 func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *recovery.Data {
 	files := datadir.In(dir)
 	files.WAL = cmp.Or(walDir, files.WAL)

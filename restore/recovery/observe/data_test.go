@@ -27,13 +27,13 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 	last := m.put(registry+"secrets/shop/password", "1").Header
 	var d *recovery.Data
 	wait.Until(t, "the db has the last write", func(ctx context.Context) error {
-		d = findData(ctx, m.DataDir, "", nil)
+		d = readData(ctx, m.DataDir, "", nil)
 		return wait.That(d != nil && !d.Busy && d.Revision == last.Revision, "%+v", d)
 	})
 	expect.Equal(t, "stamp of files in use", d.Stamp, "")
 	look := func(when, walDir string, isDamaged bool) {
 		t.Helper()
-		if d = findData(t.Context(), m.DataDir, walDir, d); d == nil {
+		if d = readData(t.Context(), m.DataDir, walDir, d); d == nil {
 			t.Fatalf("%s: no data", when)
 		}
 		expect.Equal(t, when+": is empty", d.Empty, false)
@@ -51,7 +51,7 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 	expect.Equal(t, "identity", []any{d.Cluster, d.Member, d.UID}, []any{last.ClusterId, last.MemberId, "first"})
 	const firstWAL = "/0000000000000000-0000000000000000.wal"
 	expect.Equal(t, "files", d.Files, map[string]string{"snap/db": files.DB, "wal" + firstWAL: files.WAL + firstWAL})
-	if findData(t.Context(), m.DataDir, "", d) != d {
+	if readData(t.Context(), m.DataDir, "", d) != d {
 		t.Error("unchanged files were judged again")
 	}
 
@@ -61,18 +61,12 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 	look("with --wal-dir", walDir, false)
 	expect.NoError(t, os.Rename(walDir, files.WAL))
 
-	moved := filepath.Join(m.DataDir, "member.lost", "member")
-	expect.NoError(t, os.Mkdir(filepath.Dir(moved), 0o700))
-	expect.NoError(t, os.Rename(filepath.Join(m.DataDir, "member"), moved))
-	look("moved by a runbook", "", false)
-	expect.Equal(t, "moved", d.Moved, true)
-
-	expect.NoError(t, os.WriteFile(filepath.Join(moved, "snap", "db"), make([]byte, 1<<15), 0o600))
+	expect.NoError(t, os.WriteFile(files.DB, make([]byte, 1<<15), 0o600))
 	look("with a db of zeros", "", true)
 	expect.Equal(t, "cluster by the WAL", d.Cluster, last.ClusterId)
 
-	expect.NoError(t, os.RemoveAll(moved))
-	expect.Equal(t, "data of an empty disk", findData(t.Context(), m.DataDir, "", d), nil)
+	expect.NoError(t, os.RemoveAll(filepath.Join(m.DataDir, "member")))
+	expect.Equal(t, "data of an empty disk", readData(t.Context(), m.DataDir, "", d), nil)
 }
 
 func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
@@ -96,8 +90,8 @@ func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
 		expect.NoError(t, err)
 
 		d := readRestoredData(t.Context(), dir, walDir)
-		expect.Equal(t, "restored data", d, findData(t.Context(), dir, walDir, nil))
-		if findData(t.Context(), dir, walDir, d) != d {
+		expect.Equal(t, "restored data", d, readData(t.Context(), dir, walDir, nil))
+		if readData(t.Context(), dir, walDir, d) != d {
 			t.Error("they were judged again")
 		}
 

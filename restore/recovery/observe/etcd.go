@@ -66,7 +66,7 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	members, _ := filepath.Glob(filepath.Join(e.DataDir, `member[._\-]*`))
 	e.OldData = append(e.OldData, members...)
 
-	e.Data = findData(ctx, e.DataDir, e.WALDir, known)
+	e.Data = readData(ctx, e.DataDir, e.WALDir, known)
 	switch {
 	case e.Data == nil:
 	case e.Serving != nil:
