@@ -238,7 +238,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner, backups: &o.ssh.backup,
-		name: name, goal: membership.Add(name, urls, promotes), shows: []quorum.Kind{quorum.AddLearner},
+		goal: membership.Add(name, urls, promotes), shows: []quorum.Kind{quorum.AddLearner},
 	}
 	if promotes {
 		ch.shows = append(ch.shows, quorum.Promote)
@@ -306,7 +306,7 @@ func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) erro
 
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait, dataDir: o.dataDir, walDir: o.walDir,
-		name: c.Args[1], goal: membership.Replace(c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs)), shows: allKinds,
+		goal: membership.Replace(c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs)), shows: allKinds,
 		backups: &o.ssh.backup,
 	}).run(ctx)
 }

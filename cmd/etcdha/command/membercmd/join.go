@@ -342,7 +342,7 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 func (j *joiner) change(ctx context.Context, goal membership.Goal, backupOpts *backupOptions, shows ...quorum.Kind) error {
 	err := (&memberChange{
 		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows, backups: backupOpts,
-		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
+		dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
 	}).run(ctx)
 
 	_, locked := errors.AsType[*membership.LockedError](err)

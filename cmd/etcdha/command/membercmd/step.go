@@ -118,7 +118,6 @@ type memberChange struct {
 	backupBefore backupFunc     // takes the backup before the first step; may be nil
 	backups      *backupOptions // nil if no backup follows the last step
 
-	name    string // the new member's name, or "" if there may be several new members
 	dataDir string // the old member's data directory on this host; may be ""
 	walDir  string // the old member's WAL directory, if outside dataDir
 	learner bool   // --learner was given
@@ -198,7 +197,6 @@ func (ch *memberChange) run(ctx context.Context) error {
 		// Look up the etcd image here too, because the prepare method does not do so for an empty plan.
 		report.findImage(ctx, m, o)
 	}
-	defer func() { report.reprintConfig(o) }()
 
 	if err == nil && ch.apiservers != nil && report.lastRemoval.ID != 0 {
 		ch.apiservers.Forget(ctx)

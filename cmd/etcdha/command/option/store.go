@@ -252,12 +252,6 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 
 	if err == nil && createDir {
 		exposed.Warn(c.Log, store.String())
-		// An older version of etcdha may have taken a mistyped S3 URL for a path, and created a local directory with that
-		// name.
-		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) {
-			c.Log.Warn("this store is a local directory, not a bucket, because it does not begin with s3://; for a bucket, use s3://bucket/prefix",
-				"store", store.String())
-		}
 	}
 	return store, err
 }
