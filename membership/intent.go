@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -65,7 +64,6 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 	// Ignore errors, because the etcd user may lack read permission.
 	found, _ := kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{get(LockKey), get(RunningKey)}})
 
-	isOverdue := false
 	for _, r := range found.GetResponses() {
 		for _, key := range r.GetResponseRange().GetKvs() {
 			var v lockValue
@@ -74,10 +72,10 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 				continue
 			}
 
-			// An earlier etcdha release (commit fd3e7400) wrote no deadline into its locks. For such a lock, assume that
-			// the deadline is DefaultWait after the lock was taken.
-			v.Intent.Until = cmp.Or(v.Intent.Until, v.Since.Add(DefaultWait))
-			isOverdue = isOverdue || now.After(v.Intent.Until)
+			hasAnnounced := !v.Intent.Until.IsZero()
+			if hasAnnounced && now.After(v.Intent.Until) {
+				return intent{}, false
+			}
 
 			if string(key.Key) == RunningKey {
 				all.Resizes = true
@@ -89,9 +87,6 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 		}
 	}
 
-	if isOverdue {
-		return intent{}, false
-	}
 	return all, isRollingOut
 }
 

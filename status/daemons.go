@@ -26,15 +26,13 @@ type Daemon struct {
 	// Since is when the daemon registered itself in etcd, or zero if that is unknown.
 	Since time.Time
 
-	// Rejection is why the daemon has rejected its newest configuration. It is empty if the daemon has accepted it, and for
-	// daemons up to commit 17d524a1, which do not report it.
+	// Rejection is why the daemon has rejected its newest configuration. It is empty if the daemon has accepted it.
 	Rejection string
 
 	// Unguarded is the ID of the member on the daemon's host if that member belongs in [Observation.Unguarded], and otherwise 0.
-	// Daemons up to commit 947a2f31 do not report it.
 	Unguarded uint64
 
-	// Backups is the daemon's report; see [Cluster.BackupReport]. Daemons up to commit 17d524a1 publish none.
+	// Backups is the daemon's report; see [Cluster.BackupReport].
 	Backups BackupReport
 }
 

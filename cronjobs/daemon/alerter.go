@@ -263,7 +263,7 @@ func (t *alerter) publish(events []notify.Event) {
 }
 
 // endUnrecorded sends a job's recovery event even if no alert is stored for the job. The webhooks may still have received a
-// failure event, because "daemon --once" or an earlier version of etcdha may have sent one without storing an alert.
+// failure event, because "daemon --once" may have sent one without storing an alert.
 func (t *alerter) endUnrecorded(reported []notify.Event) {
 	for _, e := range reported {
 		isRecorded := slices.ContainsFunc(t.alerts, func(a alert) bool {

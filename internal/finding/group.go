@@ -92,8 +92,7 @@ func nameObstacles(causes []Cause) {
 
 // obstacleNote returns a note about a member that is down. The note is shown under c, a warning about unfinished work.
 func (c *Cause) obstacleNote(member string) string {
-	// An interrupted restart normally names the member that it has stopped. A record from an earlier etcdha version does so
-	// only on that member's host. If c names no member, the note can only say that the restart may be the cause.
+	// If the record of a restart names no stopped member, the note can only say that the restart may be the cause.
 	if c.Code == RestartUnfinished && len(c.Subjects) == 0 {
 		return "the restart may have stopped " + member + "; in that case, continuing brings it back"
 	}

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,7 +22,7 @@ const lockFile = "/run/etcdha-recover.lock"
 type Holder struct {
 	Operator string // user, host and process
 	Since    time.Time
-	Command  string // such as "etcdha recover"; empty if an earlier version holds the lock
+	Command  string // such as "etcdha recover"
 	Login    int    // the number of the connection in its [Session]
 }
 
@@ -33,7 +32,7 @@ func (h Holder) String() string {
 	if h.Since.IsZero() {
 		return "an etcdha that is just starting or ending"
 	}
-	return fmt.Sprintf("%s, which %s started at %s", cmp.Or(h.Command, "etcdha"), h.Operator, h.Since.UTC().Format(time.DateTime+" MST"))
+	return fmt.Sprintf("%s, which %s started at %s", h.Command, h.Operator, h.Since.UTC().Format(time.DateTime+" MST"))
 }
 
 // IsOf reports whether two connections belong to one process.

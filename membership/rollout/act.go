@@ -372,8 +372,7 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 }
 
 // reportKeptSetup tells the user that an etcd unit or manifest remains on a host after a canceled change. etcdha does not
-// remove the file, because the file may have existed before the change. etcdha cannot always know: an earlier version
-// (commit 7ea32ac5) did not record in the change's journal whether etcdha wrote the file.
+// remove the file, because the file may have existed before the change.
 func (r *Rollout) reportKeptSetup(h *machine) {
 	if h.Etcd.File != "" {
 		r.leaveToUser("%s keeps %s and its certificates: delete them unless you need them", h, h.Etcd.File)

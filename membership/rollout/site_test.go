@@ -24,7 +24,7 @@ type site struct {
 	id    uint64
 	hosts []*fakeHost
 
-	leavesFailure  bool // commands do not take a failed start back, as those of earlier releases
+	leavesFailure  bool // commands do not take a failed start back
 	lacksKeyOfCA   bool
 	knowsOnlyNames bool // ssh accepts no address, as if known_hosts had only names
 

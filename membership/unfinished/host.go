@@ -40,11 +40,10 @@ type Restart struct {
 	At     time.Time
 	IsOpen bool // true if this host's edit is still pending: it was neither confirmed nor undone
 
-	// Continue and GiveUp have the same format as in [Work]. GiveUp is "" if there is nothing to undo. Records from
-	// earlier etcdha versions have neither field.
+	// Continue and GiveUp have the same format as in [Work]. GiveUp is "" if there is nothing to undo.
 	Continue, GiveUp string
 
-	Notice *RestartNotice `json:",omitempty"` // nil in records from earlier etcdha versions
+	Notice *RestartNotice `json:",omitempty"`
 }
 
 // A RestartNotice describes a restart as a whole. Every host of the restart has one, and so does the host that runs the command.

@@ -30,7 +30,7 @@ func TestUnfinishedWorkShowsHowToContinueAndGiveUp(t *testing.T) {
 		{RosterFile, "{}", "a recovery has not finished (since 2026-03-01 12:00:00 UTC)|etcdha recover\n|rm " + RosterFile},
 		{RosterFile, `{"rollback": {"at": "1h"}}`, "the rollback to 1h has|etcdha recover --at 1h\n"},
 		{RestartFile, `{"Continue": "run: new", "GiveUp": "run: old"}`, "a restart of members has|continue, run: new\nto give it up, run: old"},
-		{RestartFile, `{"IsOpen": true}`, "to continue, repeat its line|rm " + RestartFile}, // of an earlier release
+		{RestartFile, `{"IsOpen": true}`, "to continue, repeat its line|rm " + RestartFile},
 	} {
 		files, want := map[string]string{c[0]: c[1]}, c[2]
 		withFiles(t, files)

@@ -49,8 +49,8 @@ func isOnHost(f snapshot.HostFile) bool {
 }
 
 // adaptConfig edits the backed-up configuration files of an installer such as k3s, so that another host's settings do not
-// take effect on this host. The user may get no chance to make these edits: the recovery guides that earlier etcdha
-// versions generated start the installer right after the files are restored.
+// take effect on this host. The user may get no chance to make these edits, because a script can start the installer right
+// after the files are restored.
 func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id string) (adapted []snapshot.HostFile) {
 	hasHostConfig := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
 		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })

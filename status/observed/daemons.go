@@ -39,11 +39,6 @@ func Election(found *pb.RangeResponse) (active string, registered []status.Daemo
 			continue
 		}
 
-		// Older versions record no host. If such a daemon runs next to a member, its name serves as the host name.
-		if e.Host == "" && e.Member != 0 {
-			e.Host = e.Who
-		}
-
 		_, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/")
 		if strings.HasPrefix(key, "instances/") {
 			registered = append(registered, status.Daemon{
