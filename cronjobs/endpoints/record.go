@@ -169,16 +169,11 @@ func writeRecord(name string, r record) error {
 		return fmt.Errorf("%s belongs to another user", dir)
 	}
 
-	file, err := atomicfile.Create(name)
+	data, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	defer file.Abort()
-
-	if err := json.NewEncoder(file).Encode(r); err != nil {
-		return err
-	}
-	return file.Commit()
+	return atomicfile.WriteFile(name, data, atomicfile.Options{})
 }
 
 func isOfThisUser(info os.FileInfo) bool {

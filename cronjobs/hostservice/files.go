@@ -1,8 +1,6 @@
 package hostservice
 
 import (
-	"bytes"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -34,49 +32,23 @@ func CreateFile(name, content string, mode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(name), mode|mode&0o444>>2); err != nil {
 		return err
 	}
-
-	w, err := atomicfile.Create(name)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-
-	if _, err := io.WriteString(w, content); err != nil {
-		return err
-	}
-	if err := w.CommitNew(); err != nil {
-		return err
-	}
-	return os.Chmod(name, mode)
+	return atomicfile.WriteFile(name, []byte(content), atomicfile.Options{Mode: mode, NoClobber: true})
 }
 
 // replaceDated atomically replaces a secret file, and then sets its modification time.
 func replaceDated(name string, content []byte, at time.Time) error {
-	if err := replaceFile(name, bytes.NewReader(content), secretMode); err != nil {
+	if err := replaceFile(name, content, secretMode); err != nil {
 		return err
 	}
 	return os.Chtimes(name, time.Time{}, at)
 }
 
 // replaceFile creates or replaces a file atomically.
-func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
+func replaceFile(name string, content []byte, mode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(name), mode|0o100); err != nil {
 		return err
 	}
-
-	w, err := atomicfile.Create(name)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-
-	if _, err := io.Copy(w, content); err != nil {
-		return err
-	}
-	if err := w.Chmod(mode); err != nil {
-		return err
-	}
-	return w.Commit()
+	return atomicfile.WriteFile(name, content, atomicfile.Options{Mode: mode})
 }
 
 // modTime returns the modification time of a file, or the zero time if the file is missing.

@@ -165,7 +165,7 @@ func (s *Installer) checkReplaceable(ctx context.Context, in *Bundle) (identitie
 // this host. It unpacks the bundle into the temporary directory dir.
 func (s *Installer) checkSameCluster(ctx context.Context, in *Bundle, dir string) error {
 	for name, content := range in.Files {
-		if err := replaceFile(filepath.Join(dir, name), bytes.NewReader(content), secretMode); err != nil {
+		if err := replaceFile(filepath.Join(dir, name), content, secretMode); err != nil {
 			return err
 		}
 	}

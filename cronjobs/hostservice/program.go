@@ -55,11 +55,10 @@ func (s *Installer) installProgram(ctx context.Context, like string) error {
 		return s.checkVersion(ctx, path)
 	}
 
-	self, err := os.Open(running)
+	self, err := os.ReadFile(running) //nolint:forbidigo // the running binary
 	if err != nil {
 		return err
 	}
-	defer self.Close()
 
 	// The service's user must be able to enter new directories, whatever the umask is.
 	if err := atomicfile.MakeParents(path); err != nil {

@@ -1,7 +1,10 @@
 // Package atomicfile writes files atomically and durably: after a crash, a file is complete or does not exist.
 //
-// A new file is unnamed if the system supports O_TMPFILE. Otherwise it has a temporary name that starts with a dot.
-// Commit syncs the file, moves it to its final path, and syncs the directory.
+// A new file is unnamed if the system supports O_TMPFILE. Otherwise it has a temporary name that starts with a dot, so
+// that kubelet ignores it in a directory of manifests.
+//
+// Commit syncs the file, moves it to its final path, and syncs the directory. [WriteFile] and [ReplaceFile] do all
+// steps for content that is in memory.
 package atomicfile
 
 import (
@@ -17,8 +20,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Mode is the permission of every file that this package writes. Only the owner has access, because a snapshot contains
-// every Secret of a cluster.
+// Mode is the default permission of a new file. Only the owner has access, because a snapshot contains every Secret of a
+// cluster.
 const Mode fs.FileMode = 0o600
 
 // FlushSize is the number of bytes to write between calls of [StartFlush]. This size lets a disk write at full speed.

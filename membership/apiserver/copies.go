@@ -123,7 +123,7 @@ func (c copies) save(data []byte, now time.Time) (name string, err error) {
 			continue
 		}
 
-		err := writeDurably(c.pathOf(name), data, (*atomicfile.File).CommitNew)
+		err := atomicfile.WriteFile(c.pathOf(name), data, atomicfile.Options{NoClobber: true})
 		switch {
 		case err == nil:
 			return name, nil
@@ -131,20 +131,6 @@ func (c copies) save(data []byte, now time.Time) (name string, err error) {
 			return "", fmt.Errorf("keep a copy: %w", err)
 		}
 	}
-}
-
-// writeDurably writes data to a temporary file and calls the given function to move that file to path.
-func writeDurably(path string, data []byte, commit func(*atomicfile.File) error) error {
-	f, err := atomicfile.Create(path)
-	if err != nil {
-		return err
-	}
-	defer f.Abort()
-
-	if _, err := f.Write(data); err != nil {
-		return err
-	}
-	return commit(f)
 }
 
 // list returns the names of the copies, newest first.

@@ -48,7 +48,7 @@ func (c copies) lockPath() string { return c.pathOf(c.prefix() + "owner") }
 func (c copies) writeRecord(r record) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
-		err = writeDurably(c.journalPath(), data, (*atomicfile.File).Commit)
+		err = atomicfile.WriteFile(c.journalPath(), data, atomicfile.Options{})
 	}
 	if err != nil {
 		return fmt.Errorf("record the change: %w", err)

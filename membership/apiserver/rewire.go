@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/filelock"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -225,7 +226,7 @@ func (s *Site) Write(f *etcdservers.File, servers []string) error {
 		}
 	}
 
-	if err := ReplaceFile(c.path, content); err != nil {
+	if err := atomicfile.ReplaceFile(c.path, content); err != nil {
 		return fmt.Errorf("write %s: %w", f.Path, err)
 	}
 	return nil

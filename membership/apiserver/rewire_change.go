@@ -3,6 +3,7 @@ package apiserver
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -190,7 +191,7 @@ func (c *rewrite) apply(ctx context.Context) error {
 	// Keep a hard link to the old file, so that a rollback needs no disk space. If linking fails, a rollback uses the
 	// saved copy instead.
 	_ = os.Link(c.path, c.record.Spare)
-	if err := replace(c.path, c.content); err != nil {
+	if err := atomicfile.ReplaceName(c.path, c.content); err != nil {
 		return fmt.Errorf("write %s: %w", c.path, err)
 	}
 	c.Reporter.Done("written")
@@ -229,4 +230,9 @@ func (c *rewrite) cleanUp() error {
 	_ = atomicfile.Sweep(filepath.Dir(c.path))
 	_ = atomicfile.Sweep(c.Copies)
 	return errors.Join(c.copies.removeRecord(), c.copies.prune())
+}
+
+// spareName returns a random hidden path in the same directory as path. A hard link there preserves the old file during a change.
+func spareName(path string) string {
+	return filepath.Join(filepath.Dir(path), "."+rand.Text()+".old")
 }

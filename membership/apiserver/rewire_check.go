@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 )
@@ -44,7 +45,7 @@ func (c *rewrite) checkSafe(ctx context.Context) error {
 	if err := c.checkUnchanged(); err != nil {
 		return err
 	}
-	if err := checkReplaceable(c.path); err != nil {
+	if err := atomicfile.CheckReplaceable(c.path); err != nil {
 		return err
 	}
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
@@ -214,7 +215,7 @@ func note(t testing.TB, n *node, r record) {
 
 func place(t *testing.T, path, content string) {
 	t.Helper()
-	if err := replace(path, []byte(content)); err != nil {
+	if err := atomicfile.ReplaceName(path, []byte(content)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -63,7 +63,7 @@ func (c *rewrite) restoreFile() error {
 			c.path, c.copies.pathOf(c.record.Copy))
 	}
 
-	return replace(c.path, old)
+	return atomicfile.ReplaceName(c.path, old)
 }
 
 // finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If the failed change

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,7 +20,6 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -33,7 +31,7 @@ func HasContent(name string) bool {
 
 // WriteFile writes a file atomically. An existing file keeps its owner, mode and attributes.
 func WriteFile(name, text string) error {
-	err := apiserver.ReplaceFile(name, []byte(text))
+	err := atomicfile.ReplaceFile(name, []byte(text))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = createFile(name, text)
 	}
@@ -49,17 +47,7 @@ func createFile(name, text string) error {
 			return err
 		}
 	}
-
-	f, err := atomicfile.Create(name)
-	if err != nil {
-		return err
-	}
-	defer f.Abort()
-
-	if _, err := io.WriteString(f, text); err != nil {
-		return err
-	}
-	return f.CommitNew()
+	return atomicfile.WriteFile(name, []byte(text), atomicfile.Options{NoClobber: true})
 }
 
 // KeptFiles expands the list of files to back up, like [kubeadm.Resolve]. It also replaces the name of an installer,

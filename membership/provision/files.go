@@ -33,19 +33,5 @@ func writeFile(name string, data []byte, mode fs.FileMode) error {
 	if err := atomicfile.MakeParents(name); err != nil {
 		return err
 	}
-
-	f, err := atomicfile.Create(name)
-	if err != nil {
-		return err
-	}
-	defer f.Abort()
-
-	if _, err := f.Write(data); err != nil {
-		return err
-	}
-	if err := f.Chmod(mode); err != nil {
-		return err
-	}
-
-	return f.Commit()
+	return atomicfile.WriteFile(name, data, atomicfile.Options{Mode: mode})
 }

@@ -117,24 +117,12 @@ func isMissing(name string) bool {
 
 // write creates a file atomically, with the owner, mode and modification time from the backup.
 func (p placer) write(f snapshot.HostFile) error {
-	out, err := atomicfile.Create(f.Name)
-	if err != nil {
-		return err
-	}
-	defer out.Abort()
-
-	if _, err := out.Write(f.Data); err != nil {
-		return err
-	}
+	o := atomicfile.Options{Mode: f.Mode, NoClobber: true}
 	if os.Geteuid() == 0 {
-		if err := out.Chown(p.owner(f.Name, privateDirectory(f))); err != nil {
-			return err
-		}
+		uid, gid := p.owner(f.Name, privateDirectory(f))
+		o.Owner = &atomicfile.Owner{UID: uid, GID: gid}
 	}
-	if err := out.Chmod(f.Mode); err != nil {
-		return err
-	}
-	if err := out.CommitNew(); err != nil {
+	if err := atomicfile.WriteFile(f.Name, f.Data, o); err != nil {
 		return err
 	}
 

@@ -1,14 +1,12 @@
-package apiserver
+package atomicfile
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 
-	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -21,14 +19,14 @@ func ReplaceFile(path string, data []byte) error {
 		return err
 	}
 
-	if err := checkReplaceable(path); err != nil {
+	if err := CheckReplaceable(path); err != nil {
 		return err
 	}
-	return replace(path, data)
+	return ReplaceName(path, data)
 }
 
-// checkReplaceable returns an error unless path is a regular file with a single hard link.
-func checkReplaceable(path string) error {
+// CheckReplaceable returns an error unless path is a regular file with a single hard link.
+func CheckReplaceable(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return err
@@ -44,15 +42,19 @@ func checkReplaceable(path string) error {
 	return nil
 }
 
-// replace writes a temporary file and renames it to path. The temporary name starts with
-// a dot, so that kubelet ignores it.
-func replace(path string, data []byte) error {
-	return hintImmutable(writeDurably(path, data, func(f *atomicfile.File) error {
-		if err := keepAttributes(f.File, path); err != nil {
-			return err
-		}
-		return f.Commit()
-	}))
+// ReplaceName is like [ReplaceFile], but affects only the name path: other hard links keep the old content. path must be a
+// regular file, and not a symbolic link.
+func ReplaceName(path string, data []byte) error {
+	f, err := createWith(path, data)
+	if err != nil {
+		return hintImmutable(err)
+	}
+	defer f.Abort()
+
+	if err := keepAttributes(f.File, path); err != nil {
+		return hintImmutable(err)
+	}
+	return hintImmutable(f.Commit())
 }
 
 // hintImmutable adds a hint about immutable files to an "operation not permitted" error.
@@ -81,9 +83,4 @@ func keepAttributes(f *os.File, path string) error {
 	}
 
 	return keepExtended(f, path)
-}
-
-// spareName returns a random hidden path in the same directory as path. A hard link there preserves the old file during a change.
-func spareName(path string) string {
-	return filepath.Join(filepath.Dir(path), "."+rand.Text()+".old")
 }
