@@ -30,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the linter compares with an earlier commit
+          fetch-depth: 0 # a story builds the last released commit
           persist-credentials: false
       - name: Prepare the container
         run: |

@@ -61,6 +61,7 @@ var stories = map[string]struct {
 	"TestTwoFormsOfAMember":        {depends: onNeither},
 	"TestEtcd34":                   {depends: onNeither},
 	"TestFrozenProcessesEnd":       {depends: onNeither},
+	"TestFromTheLastRelease":       {depends: onNeither},
 	"TestOtherTools":               {depends: onNeither},
 }
 

@@ -12,6 +12,10 @@ HELM       := bin/helm
 AZURITE    := bin/azurite/azurite-blob
 GORELEASER := bin/goreleaser
 
+# The last released commit, from which a story upgrades.
+RELEASED        := bin/released/etcdha
+RELEASED_COMMIT := 947a2f31103037d66f2bf59dc99c66910cfcfe98
+
 # The versions of the lab. $(call programs_of,VERSIONS) is what they need besides the newest one.
 VERSIONS    := $(shell cut -d ' ' -f 1 e2e/lab/files/versions)
 programs_of  = $(foreach v,$(1),$(or $(shell awk '$$1 == "$(v)" { print "bin/" $$2 "/kubeadm bin/" $$3 "/etcd" }' e2e/lab/files/versions), \
@@ -48,7 +52,7 @@ lab-programs: static-programs packages $(KUBERNETES) $(HELM) bin/crictl
 	$(Q)hack/packages.sh $(NODES)
 
 # The story of an upgrade ends on 1.34.
-story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) $(OTHER_ETCD) bin/etcd34/etcd bin/coredns
+story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) $(OTHER_ETCD) bin/etcd34/etcd bin/coredns $(RELEASED)
 
 # The hosts have no network, and take the modules from this machine.
 install-programs: packages $(ETCD) bin/kubernetes/kubeadm $(GORELEASER)
@@ -76,6 +80,14 @@ endef
 $(RUNNER): $(wildcard hack/ci/runner/*.go hack/ci/suite/*.go)
 	$(say) build $@
 	$(Q)go build -buildvcs=false -o $@ ./hack/ci/runner
+
+# It needs the history of git. It is built again when this file changes, which names the commit.
+$(RELEASED): hack/tools/tools.mk
+	$(say) build $@
+	$(Q)rm -rf $@.source && mkdir -p $@.source
+	$(Q)git archive -o $@.source/files.tar $(RELEASED_COMMIT) && tar -xf $@.source/files.tar -C $@.source
+	$(Q)$(static) $(hurry) go build -C $@.source -buildvcs=false -ldflags '-s -w -X main.version=$(RELEASED_COMMIT)' -o '$(CURDIR)/$@' ./cmd/etcdha
+	$(Q)rm -rf $@.source
 
 # etcd 3.6.18 that says it is 3.6.8: only the number matters to what runs it.
 bin/etcd368/etcd: hack/tools/etcd36/go.mod hack/tools/etcd36/go.sum

@@ -20,6 +20,7 @@ var builtBy = map[string]string{
 	"etcd34":     "test-nodes",
 	"goreleaser": "test-install",
 	"kubernetes": "kubernetes",
+	"released":   "test-nodes",
 }
 
 // root is the directory of the checkout. It is found at the start, before a test changes its directory.
