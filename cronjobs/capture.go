@@ -187,8 +187,12 @@ func (c *cluster) notifyHoles(previous status.Cluster) {
 
 		c.log.Warn("the change log is missing the changes of a period, so the cluster cannot be restored to a moment in that period",
 			"store", s.Name, "since", hole.Since, "until", hole.Until)
-		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: "etcdha snapshot list --history shows which moments can be restored",
+		c.send(notify.Event{
+			Kind:    notify.Notice,
+			Subject: notify.Backups,
+			Hint:    "etcdha snapshot list --history shows which moments can be restored",
 			Text: fmt.Sprintf("%s: the change log in store %s has a hole of %s starting at %s UTC; that period cannot be restored",
-				c.config.Name, s.Name, status.Age(hole.Length()), status.Date(hole.Since))})
+				c.config.Name, s.Name, status.Age(hole.Length()), status.Date(hole.Since)),
+		})
 	}
 }

@@ -37,7 +37,14 @@ func (c *Catalog) Copy(ctx context.Context, b *Backup, to storage.Store) (Copied
 
 // CopyWith is [Catalog.Copy] with options.
 func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o CopyOptions) (Copied, error) {
-	target := &Catalog{Store: to, Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, VerifyKeys: c.VerifyKeys, Identities: c.Identities, MayAct: c.MayAct}
+	target := &Catalog{
+		Store:      to,
+		Cluster:    b.Cluster.Name,
+		Lineage:    b.Cluster.Lineage,
+		VerifyKeys: c.VerifyKeys,
+		Identities: c.Identities,
+		MayAct:     c.MayAct,
+	}
 
 	var out Copied
 	exists := false

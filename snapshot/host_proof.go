@@ -47,7 +47,8 @@ func (m *Member) checkOwnsFiles(ctx context.Context, client *clientv3.Client, fi
 
 	// Set the highest bit, so that protobuf always encodes the number as a varint of ten bytes.
 	number := binary.NativeEndian.Uint64(random[:]) | 1<<63
-	if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET, MemberID: number}); err != nil {
+	_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET, MemberID: number})
+	if err != nil {
 		return etcdclient.Explain(m.Endpoint, err)
 	}
 

@@ -103,7 +103,9 @@ func (e *LineagesError) Error() string {
 // recentBackups reads the backups with the given cluster id, starting with the newest. It stops at the first trusted, ordinary
 // backup. It returns the backups that it has read, of any kind, oldest first.
 func (c *Catalog) recentBackups(ctx context.Context, listed []Listing, clusterID uint64) ([]*Backup, []Problem, error) {
-	own := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool { return !strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) })
+	own := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool {
+		return !strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID))
+	})
 	own = slices.DeleteFunc(own, c.overtaken(own))
 
 	var recent []*Backup

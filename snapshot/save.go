@@ -370,7 +370,12 @@ func (s *save) writeOut(ctx context.Context) error {
 
 // result returns the outcome of the save, and the errors of the destinations that failed.
 func (s *save) result(fileErr error) (*Saved, error) {
-	out := &Saved{File: (s.file != nil || s.Out != nil) && fileErr == nil, Size: s.received.size, Checks: s.verified.Checks, Report: s.verified.Report}
+	out := &Saved{
+		File:   (s.file != nil || s.Out != nil) && fileErr == nil,
+		Size:   s.received.size,
+		Checks: s.verified.Checks,
+		Report: s.verified.Report,
+	}
 	out.OldFile = s.oldFile
 	kept := out.File
 	for _, t := range s.targets {

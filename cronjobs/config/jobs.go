@@ -67,23 +67,29 @@ func (c *Cluster) jobs() key {
 	timeZone := time.UTC
 	s := jobsShape(&timeZone)
 
-	return key{name: "jobs", kind: aSection, below: s, example: `{snapshot: {schedule: "0 * * * *"}}`, read: func(r *reader, from section) bool {
-		e, ok := from.entry("jobs")
-		if !ok {
-			return false
-		}
+	return key{
+		name:    "jobs",
+		kind:    aSection,
+		below:   s,
+		example: `{snapshot: {schedule: "0 * * * *"}}`,
+		read: func(r *reader, from section) bool {
+			e, ok := from.entry("jobs")
+			if !ok {
+				return false
+			}
 
-		before := len(r.errors)
-		jobs := r.below(from, "jobs", s)
-		r.fill(s, jobs)
-		c.Jobs = r.jobs(jobs, s, timeZone)
-		if len(c.Jobs) == 0 && len(r.errors) == before {
-			r.fail(e.line, e.path+": no job has a schedule", `add a job, such as snapshot: {schedule: "0 * * * *"}`)
-		}
+			before := len(r.errors)
+			jobs := r.below(from, "jobs", s)
+			r.fill(s, jobs)
+			c.Jobs = r.jobs(jobs, s, timeZone)
+			if len(c.Jobs) == 0 && len(r.errors) == before {
+				r.fail(e.line, e.path+": no job has a schedule", `add a job, such as snapshot: {schedule: "0 * * * *"}`)
+			}
 
-		r.checkJobs(c, from[0], jobs)
-		return true
-	}}
+			r.checkJobs(c, from[0], jobs)
+			return true
+		},
+	}
 }
 
 // jobs reads the "jobs" section and returns the jobs that have a schedule.

@@ -78,7 +78,8 @@ func (s *shape) unknownKeyHint(name string) string {
 	}
 
 	for _, kind := range kinds.All {
-		if s.name == storeShape && slices.ContainsFunc(kind.Params, func(p storage.Param) bool { return normalized(p.Name) == normalized(name) }) {
+		if s.name == storeShape &&
+			slices.ContainsFunc(kind.Params, func(p storage.Param) bool { return normalized(p.Name) == normalized(name) }) {
 			return "set it as a parameter of the store's URL, as in url: " + kind.Example
 		}
 	}
@@ -103,7 +104,13 @@ func (s *shape) unknownKeyHint(name string) string {
 
 // keysOfOtherTools maps setting names that other tools use to the equivalent etcdha keys.
 var keysOfOtherTools = map[string]string{
-	"cacert": "caFile", "cert": "certFile", "key": "keyFile", "username": "user", "cron": "schedule", "interval": "schedule", "retention": "keep",
+	"cacert":    "caFile",
+	"cert":      "certFile",
+	"key":       "keyFile",
+	"username":  "user",
+	"cron":      "schedule",
+	"interval":  "schedule",
+	"retention": "keep",
 }
 
 // nearest returns the valid key that is most similar to name, or "" if no key is similar enough.

@@ -238,7 +238,8 @@ func (r *reader) recordReference(kind Kind, name string, line int) {
 // expression. To update the copy, run:
 //
 //	go test ./cronjobs/config -args -update
-var secretKeys = regexp.MustCompile(`(?i)(password|secret|token|` + secretStoreKeys() + `|webhooks?[.]url|[.]pingurl|headers[.].*(auth|cookie|key|secret|token).*)$`)
+var secretKeys = regexp.MustCompile(
+	`(?i)(password|secret|token|` + secretStoreKeys() + `|webhooks?[.]url|[.]pingurl|headers[.].*(auth|cookie|key|secret|token).*)$`)
 
 // recordLiteral records a [Literal] reference if v is a secret in plain text. key has the form SECTION.KEY.
 func (r *reader) recordLiteral(key string, v value) {

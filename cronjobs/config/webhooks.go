@@ -25,7 +25,8 @@ func (w *Webhook) shape() *shape {
 	address := secret("a webhook", "url", &w.URL)
 	address[0].example = "${ON_CALL_URL}"
 	return &shape{"a webhook", []key{
-		nameKey(&w.Name, "on-call"), address[0], address[1], textsByName("headers", &w.Headers, checkHeader), text("template", &w.Template, checkTemplate),
+		nameKey(&w.Name, "on-call"), address[0], address[1], textsByName("headers", &w.Headers, checkHeader),
+		text("template", &w.Template, checkTemplate),
 	}}
 }
 

@@ -62,7 +62,8 @@ func readFiles[T any](w *Worker, what string, do func() (T, error)) (value T, er
 func (w *Worker) readKeys(e config.Encryption) error {
 	var err error
 	w.seal.AllowsPlain = e.AllowsPlain
-	w.seal.Recipients, err = keys.Recipients(keys.Option{Name: "recipients", Values: e.Recipients}, keys.Option{Name: "recipientsFiles", Values: e.RecipientsFiles})
+	w.seal.Recipients, err = keys.Recipients(keys.Option{Name: "recipients", Values: e.Recipients},
+		keys.Option{Name: "recipientsFiles", Values: e.RecipientsFiles})
 	if err == nil {
 		err = fail.As(fail.ErrUsage, w.seal.Check())
 	}

@@ -94,7 +94,13 @@ func (w *Worker) readLog(ctx context.Context, s *configuredStore, backups []*cac
 
 	reports, err := replay.Reports(ctx, v.Catalog)
 	for _, r := range reports {
-		k.Followers = append(k.Followers, status.Follower{Name: r.Name, Reported: r.Time, Complete: r.Complete, Revision: r.Revision, Problem: r.Problem})
+		k.Followers = append(k.Followers, status.Follower{
+			Name:     r.Name,
+			Reported: r.Time,
+			Complete: r.Complete,
+			Revision: r.Revision,
+			Problem:  r.Problem,
+		})
 	}
 	return k, err
 }

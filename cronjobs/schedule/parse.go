@@ -27,7 +27,8 @@ var cronFields = []struct {
 	{"hour", "hours are 0 to 23", cron.NewParser(cron.Hour), func(s *cron.SpecSchedule) uint64 { return s.Hour }},
 	{"day of the month", "days of the month are 1 to 31", cron.NewParser(cron.Dom), func(s *cron.SpecSchedule) uint64 { return s.Dom }},
 	{"month", "months are 1 to 12 or jan to dec", cron.NewParser(cron.Month), func(s *cron.SpecSchedule) uint64 { return s.Month }},
-	{"day of the week", "days of the week are 0 to 6 or sun to sat, and Sunday is 0", cron.NewParser(cron.Dow), func(s *cron.SpecSchedule) uint64 { return s.Dow }},
+	{"day of the week", "days of the week are 0 to 6 or sun to sat, and Sunday is 0",
+		cron.NewParser(cron.Dow), func(s *cron.SpecSchedule) uint64 { return s.Dow }},
 }
 
 // Parse parses a schedule in one of these forms:
@@ -45,7 +46,8 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 	case spec == "":
 		return Schedule{}, fail.WithHint(errors.New("it is empty"), "%s", formHint)
 	case strings.HasPrefix(spec, "TZ="), strings.HasPrefix(spec, "CRON_TZ="):
-		return Schedule{}, fail.WithHint(errors.New("a schedule cannot contain a time zone"), "remove %s= and set timeZone beside the schedule", strings.SplitN(spec, "=", 2)[0])
+		return Schedule{}, fail.WithHint(errors.New("a schedule cannot contain a time zone"), "remove %s= and set timeZone beside the schedule",
+			strings.SplitN(spec, "=", 2)[0])
 	case strings.HasPrefix(spec, everyPrefix):
 		return parseEvery(strings.TrimSpace(strings.TrimPrefix(spec, everyPrefix)))
 	}

@@ -140,7 +140,11 @@ func (c Config) checkFilesExist() error {
 	}
 
 	var err error
-	for _, f := range []struct{ what, name string }{{"CA", c.CACert}, {"client certificate", c.Cert}, {"key of the client certificate", c.Key}} {
+	for _, f := range []struct{ what, name string }{
+		{"CA", c.CACert},
+		{"client certificate", c.Cert},
+		{"key of the client certificate", c.Key},
+	} {
 		if f.name == "" {
 			continue
 		}

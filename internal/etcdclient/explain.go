@@ -69,7 +69,8 @@ func LoopbackNameHint(name string) string {
 
 // explanations map substrings of transport errors to a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
-	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
+	{"connection refused", "connection refused",
+		"is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
 	{"connect: no such file or directory", "the socket does not exist",
 		"is etcd running and listening there? etcdha's service does not see a socket below /tmp, /var/tmp, /home or /root"},
 	{noSuchHost, noSuchHost, "check the host name in the endpoint"},

@@ -18,7 +18,9 @@ import (
 
 // withHeader adds an empty header to replies that lack one, such as the member list from etcd's grpc-proxy. The cluster ID
 // and member ID in that header are 0, which is never a valid ID.
-func withHeader(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func withHeader(
+	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
 	if err := invoke(ctx, method, req, reply, conn, opts...); err != nil {
 		return err
 	}

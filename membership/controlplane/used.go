@@ -139,7 +139,8 @@ func (a *Apiservers) rewireCommand(e *apiserver.Endpoint, all []apiserver.Endpoi
 	case r.Followed(a.Now()):
 		return ""
 	case r.Agent:
-		return fmt.Sprintf("%s --from-members  # on %s, whose agent has not reported since %s", rewire, e.Label(), r.At.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("%s --from-members  # on %s, whose agent has not reported since %s",
+			rewire, e.Label(), r.At.UTC().Format(time.RFC3339))
 	}
 	return fmt.Sprintf("%s --from-members  # on %s", rewire, e.Label())
 }

@@ -132,7 +132,11 @@ func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map
 	}
 
 	all := map[string]any{
-		"apiVersion": apiVersion, "kind": "InitConfiguration", "nodeRegistration": registration, "localAPIEndpoint": endpoint, "skipPhases": overwritingPhases,
+		"apiVersion":       apiVersion,
+		"kind":             "InitConfiguration",
+		"nodeRegistration": registration,
+		"localAPIEndpoint": endpoint,
+		"skipPhases":       overwritingPhases,
 	}
 	if n.Patches != "" {
 		all["patches"] = map[string]string{"directory": n.Patches}

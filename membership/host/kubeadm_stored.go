@@ -35,7 +35,9 @@ type KubeadmCluster struct {
 
 // ReadKubeadmCluster reads the kubeadm setup from a db at a revision. prefix is kube-apiserver's --etcd-prefix, and
 // decrypt decrypts values that are encrypted at rest.
-func ReadKubeadmCluster(ctx context.Context, db *dbfile.File, revision int64, prefix string, decrypt func(key, value []byte) ([]byte, error)) (*KubeadmCluster, error) {
+func ReadKubeadmCluster(
+	ctx context.Context, db *dbfile.File, revision int64, prefix string, decrypt func(key, value []byte) ([]byte, error),
+) (*KubeadmCluster, error) {
 	c := new(KubeadmCluster)
 	tainted := false
 	err := db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) (err error) {

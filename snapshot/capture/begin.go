@@ -107,7 +107,13 @@ func (s *session) findStart(ctx context.Context) error {
 
 func (c *capture) openLog(ctx context.Context, lineage string) (*changelog.Index, error) {
 	if c.log == nil || c.log.Lineage != lineage {
-		c.log = &changelog.Log{Store: c.Catalog.Store, Cluster: c.Catalog.Cluster, Lineage: lineage, VerifyKeys: c.ownKey(), Cache: new(changelog.Cache)}
+		c.log = &changelog.Log{
+			Store:      c.Catalog.Store,
+			Cluster:    c.Catalog.Cluster,
+			Lineage:    lineage,
+			VerifyKeys: c.ownKey(),
+			Cache:      new(changelog.Cache),
+		}
 		c.hashedRevision = 0
 		c.abandonedSegment = 0
 		c.traffic = traffic{}

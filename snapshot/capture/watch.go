@@ -42,7 +42,10 @@ func newBuffer(from start) *buffer {
 
 // emptyAfter returns an empty segment that follows the given revision. check is that revision's checksum.
 func emptyAfter(revision int64, check string) *changelog.Segment {
-	return &changelog.Segment{Header: changelog.Header{First: revision + 1, Last: revision, Check: check}, Notes: changelog.Notes{TTL: map[int64]int64{}}}
+	return &changelog.Segment{
+		Header: changelog.Header{First: revision + 1, Last: revision, Check: check},
+		Notes:  changelog.Notes{TTL: map[int64]int64{}},
+	}
 }
 
 // add appends the next revision, and waits while the buffer is full.
@@ -129,7 +132,8 @@ func (s *session) watch(ctx context.Context) error {
 		r.revision = s.start.after
 	}
 
-	stream, err := pb.NewWatchClient(s.member.client.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx), grpc.MaxCallRecvMsgSize(maxReply))
+	stream, err := pb.NewWatchClient(s.member.client.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx),
+		grpc.MaxCallRecvMsgSize(maxReply))
 	if err == nil {
 		all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: r.revision}
 		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})

@@ -78,7 +78,9 @@ type sealedSegment struct {
 
 // openAll opens the segments that walk visits, and passes them to the callback in order. It opens upcoming segments in
 // parallel, because age's key exchange takes longer than all other work on a small segment.
-func (l *Log) openAll(ctx context.Context, from Position, each func(*Segment) error, walk func(context.Context, visitor) error) (err error) {
+func (l *Log) openAll(
+	ctx context.Context, from Position, each func(*Segment) error, walk func(context.Context, visitor) error,
+) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 

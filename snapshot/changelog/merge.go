@@ -113,7 +113,12 @@ func groups(objects []*object, newest int64) (all [][]*object) {
 
 func (l *Log) mergeGroup(ctx context.Context, group []*object) error {
 	first, last := group[0], group[len(group)-1]
-	merged := &object{Span: Span{First: first.First, Last: last.Last, Since: first.Since, Until: last.Until}, from: first.from, to: last.to, merged: true}
+	merged := &object{
+		Span:   Span{First: first.First, Last: last.Last, Since: first.Since, Until: last.Until},
+		from:   first.from,
+		to:     last.to,
+		merged: true,
+	}
 	merged.key = l.prefix() + merged.name()
 	for _, o := range group {
 		merged.Size += o.Size

@@ -81,7 +81,9 @@ func convertIngress(o *object) {
 // convertDisruptionBudget preserves the meaning of an empty selector, which matches no Pods in v1beta1, but all Pods in v1.
 func convertDisruptionBudget(o *object) {
 	match := func(operator string) map[string]any {
-		return map[string]any{"matchExpressions": []any{map[string]any{"key": "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match", "operator": operator}}}
+		return map[string]any{
+			"matchExpressions": []any{map[string]any{"key": "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match", "operator": operator}},
+		}
 	}
 
 	for _, spec := range objectsAt(o.Object, "spec") {

@@ -233,7 +233,9 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 }
 
 // prepare turns a stored object into a manifest that can be applied. wanted is false if the object should be skipped.
-func (e *Extracted) prepare(ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions) (wanted bool, err error) {
+func (e *Extracted) prepare(
+	ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions,
+) (wanted bool, err error) {
 	if e.present != nil {
 		return e.compare(ctx, r, id, stored, o)
 	}

@@ -22,8 +22,9 @@ var recreatedTypes = []string{
 
 // removedTypes lists the types that no supported Kubernetes version has. Old objects of these types stay in etcd forever.
 var removedTypes = []string{
-	"auditsinks.auditregistration.k8s.io", "clustercidrs.networking.k8s.io", "podpresets.settings.k8s.io", "podschedulingcontexts.resource.k8s.io",
-	"podsecuritypolicies.policy", "resourceclaimparameters.resource.k8s.io", "resourceclasses.resource.k8s.io", "resourceclassparameters.resource.k8s.io",
+	"auditsinks.auditregistration.k8s.io", "clustercidrs.networking.k8s.io", "podpresets.settings.k8s.io",
+	"podschedulingcontexts.resource.k8s.io", "podsecuritypolicies.policy", "resourceclaimparameters.resource.k8s.io",
+	"resourceclasses.resource.k8s.io", "resourceclassparameters.resource.k8s.io",
 }
 
 // recreatedByOwner lists the types whose objects are recreated by the controller that owns them. Owned objects of other

@@ -64,7 +64,9 @@ func (p *present) object(ctx context.Context, r dbfile.Record, d *Decrypter) (no
 // compare compares an object from the snapshot with the same object in the running cluster. The object is wanted if the
 // cluster lacks it and o.Missing is set, or if it differs in the cluster and o.Changed is set. compare turns a wanted
 // object into a manifest, in place.
-func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions) (wanted bool, err error) {
+func (e *Extracted) compare(
+	ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions,
+) (wanted bool, err error) {
 	now, err := e.present.object(ctx, r, o.Decrypter)
 	switch {
 	case err != nil:

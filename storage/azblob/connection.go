@@ -41,7 +41,8 @@ func parseConnection(text string) (connection, error) {
 	}
 
 	if c.endpoint == "" {
-		c.endpoint = cmp.Or(fields["defaultendpointsprotocol"], "https") + "://" + c.account + ".blob." + cmp.Or(fields["endpointsuffix"], publicSuffix)
+		c.endpoint = cmp.Or(fields["defaultendpointsprotocol"], "https") + "://" +
+			c.account + ".blob." + cmp.Or(fields["endpointsuffix"], publicSuffix)
 	}
 	return c, nil
 }

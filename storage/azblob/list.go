@@ -56,7 +56,9 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 }
 
 // listPage requests one page of a listing. A page may be empty even if more pages follow.
-func (s *store) listPage(ctx context.Context, prefix, marker string, size int32, include container.ListBlobsInclude) (container.ListBlobsFlatResponse, error) {
+func (s *store) listPage(
+	ctx context.Context, prefix, marker string, size int32, include container.ListBlobsInclude,
+) (container.ListBlobsFlatResponse, error) {
 	o := &container.ListBlobsFlatOptions{
 		Prefix:     nilIfZero(bucket.Name(s.prefix, prefix)),
 		Marker:     nilIfZero(marker),

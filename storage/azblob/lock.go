@@ -41,7 +41,8 @@ func (s *store) Lock(ctx context.Context, key string) (string, error) {
 
 // policyOf describes a blob's immutability policy. The blob must have a policy.
 func policyOf(p properties) string {
-	return fmt.Sprintf("immutable until %s (%.20s)", p.ImmutabilityPolicyExpiresOn.UTC().Format(time.RFC3339), strings.ToLower(string(value(p.ImmutabilityPolicyMode))))
+	return fmt.Sprintf("immutable until %s (%.20s)",
+		p.ImmutabilityPolicyExpiresOn.UTC().Format(time.RFC3339), strings.ToLower(string(value(p.ImmutabilityPolicyMode))))
 }
 
 // ExtendLock implements [storage.LockExtender].

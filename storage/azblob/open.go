@@ -55,7 +55,12 @@ func (s *store) get(ctx context.Context, key, version string, part blob.HTTPRang
 		return bucket.Response{}, storageError(ctx, err)
 	}
 
-	response := bucket.Response{Body: out.Body, Length: value(out.ContentLength), ETag: (*string)(out.ETag), ContentRange: value(out.ContentRange)}
+	response := bucket.Response{
+		Body:         out.Body,
+		Length:       value(out.ContentLength),
+		ETag:         (*string)(out.ETag),
+		ContentRange: value(out.ContentRange),
+	}
 	if s.usesChecksum() && len(out.ContentMD5) > 0 {
 		sum := md5.New()
 		response.Checksum = &bucket.Checksum{

@@ -51,29 +51,35 @@ var (
 )
 
 func (s *settings) query() setting.Query {
-	return setting.Query{Kind: kindName, Credentials: notInURL, Settings: []setting.Setting{
-		{Name: "account", Usage: "`NAME` of the storage account", Want: "3 to 24 lowercase letters and digits",
-			Value: setting.Text(&s.account, accountName.MatchString)},
-		{Name: "endpoint", Usage: "`URL` of the account's blob service, for a sovereign cloud or Azurite",
-			Want: "a URL such as https://myaccount.blob.core.usgovcloudapi.net, without credentials", Value: setting.Text(&s.endpoint, setting.IsServerURL)},
-		{Name: "auth", Usage: "`METHOD` of signing in: " + methodNames, Want: methodNames,
-			Value: oneOf(&s.auth, byKey, bySAS, bySecret, byCertificate, byWorkload, byManaged, byCLI)},
-		{Name: "tenant-id", Usage: "`ID` of the Microsoft Entra tenant", Want: "a GUID or a domain",
-			Value: setting.Text(&s.tenantID, identifier.MatchString)},
-		{Name: "client-id", Usage: "`ID` of the application, or of a user-assigned managed identity", Want: "a GUID", Value: setting.Text(&s.clientID, identifier.MatchString)},
-		setting.CAFile(&s.caFile),
-		setting.Proxy(&s.proxy),
-		{Name: "lock-mode", Protects: true, Usage: "`MODE` of a blob's immutability policy: Locked or Unlocked",
-			Want:  "Locked (the lock cannot be shortened) or Unlocked",
-			Value: oneOf(&s.lockMode, blob.ImmutabilityPolicySettingLocked, blob.ImmutabilityPolicySettingUnlocked)},
-		setting.LockFor(&s.lockFor),
-		{Name: "tier", Usage: "access `TIER`: Hot, Cool or Cold", Want: "Hot, Cool or Cold",
-			Value: oneOf(&s.tier, blob.AccessTierHot, blob.AccessTierCool, blob.AccessTierCold, blob.AccessTierArchive)},
-		{Name: "checksum", Usage: "`KIND`: md5 or none (default: md5)", Want: "md5 or none", Value: oneOf(&s.checksum, "md5", "none")},
-		setting.Retries(&s.retries),
-		setting.Timeout(&s.timeout),
-		setting.RateLimit(&s.rateLimit),
-	}}
+	return setting.Query{
+		Kind:        kindName,
+		Credentials: notInURL,
+		Settings: []setting.Setting{
+			{Name: "account", Usage: "`NAME` of the storage account", Want: "3 to 24 lowercase letters and digits",
+				Value: setting.Text(&s.account, accountName.MatchString)},
+			{Name: "endpoint", Usage: "`URL` of the account's blob service, for a sovereign cloud or Azurite",
+				Want:  "a URL such as https://myaccount.blob.core.usgovcloudapi.net, without credentials",
+				Value: setting.Text(&s.endpoint, setting.IsServerURL)},
+			{Name: "auth", Usage: "`METHOD` of signing in: " + methodNames, Want: methodNames,
+				Value: oneOf(&s.auth, byKey, bySAS, bySecret, byCertificate, byWorkload, byManaged, byCLI)},
+			{Name: "tenant-id", Usage: "`ID` of the Microsoft Entra tenant", Want: "a GUID or a domain",
+				Value: setting.Text(&s.tenantID, identifier.MatchString)},
+			{Name: "client-id", Usage: "`ID` of the application, or of a user-assigned managed identity",
+				Want: "a GUID", Value: setting.Text(&s.clientID, identifier.MatchString)},
+			setting.CAFile(&s.caFile),
+			setting.Proxy(&s.proxy),
+			{Name: "lock-mode", Protects: true, Usage: "`MODE` of a blob's immutability policy: Locked or Unlocked",
+				Want:  "Locked (the lock cannot be shortened) or Unlocked",
+				Value: oneOf(&s.lockMode, blob.ImmutabilityPolicySettingLocked, blob.ImmutabilityPolicySettingUnlocked)},
+			setting.LockFor(&s.lockFor),
+			{Name: "tier", Usage: "access `TIER`: Hot, Cool or Cold", Want: "Hot, Cool or Cold",
+				Value: oneOf(&s.tier, blob.AccessTierHot, blob.AccessTierCool, blob.AccessTierCold, blob.AccessTierArchive)},
+			{Name: "checksum", Usage: "`KIND`: md5 or none (default: md5)", Want: "md5 or none", Value: oneOf(&s.checksum, "md5", "none")},
+			setting.Retries(&s.retries),
+			setting.Timeout(&s.timeout),
+			setting.RateLimit(&s.rateLimit),
+		},
+	}
 }
 
 // oneOf returns a Value that accepts only the given words. Like the Azure CLI, it ignores case.

@@ -70,7 +70,11 @@ func (s *store) versions(ctx context.Context, prefix string) iter.Seq2[storage.V
 	return func(yield func(storage.Version, error) bool) {
 		marker := ""
 		for {
-			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{Versions: true, ImmutabilityPolicy: true, LegalHold: true})
+			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{
+				Versions:           true,
+				ImmutabilityPolicy: true,
+				LegalHold:          true,
+			})
 			if err != nil {
 				yield(storage.Version{}, fmt.Errorf("list versions: %w", storageError(ctx, err)))
 				return

@@ -23,7 +23,11 @@ var Kind = storage.Kind{
 	Example: "s3://bucket/prefix?region=eu-central-1",
 	Params:  new(Settings).query().Params(),
 	Credentials: storage.Credentials{
-		Secrets:   []storage.Secret{{Name: accessKey, Needs: secretKey, Public: true}, {Name: secretKey, Needs: accessKey}, {Name: sessionToken, Needs: accessKey}},
+		Secrets: []storage.Secret{
+			{Name: accessKey, Needs: secretKey, Public: true},
+			{Name: secretKey, Needs: accessKey},
+			{Name: sessionToken, Needs: accessKey},
+		},
 		Rule:      "set accessKey and secretKey, or omit both to use the host's AWS configuration",
 		Variables: []string{"AWS_*"},
 		Locate:    locate,
@@ -58,5 +62,12 @@ AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance role.`,
 
 // place returns a copy of s with only the settings that determine where objects are stored.
 func (s Settings) place() Settings {
-	return Settings{Bucket: s.Bucket, Prefix: s.Prefix, Endpoint: strings.TrimSuffix(s.Endpoint, "/"), Checksum: ChecksumCRC32, Retries: setting.DefaultRetries, Timeout: setting.DefaultTimeout}
+	return Settings{
+		Bucket:   s.Bucket,
+		Prefix:   s.Prefix,
+		Endpoint: strings.TrimSuffix(s.Endpoint, "/"),
+		Checksum: ChecksumCRC32,
+		Retries:  setting.DefaultRetries,
+		Timeout:  setting.DefaultTimeout,
+	}
 }

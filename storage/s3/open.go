@@ -53,7 +53,12 @@ func (s *Store) get(ctx context.Context, name string, version, part, etag *strin
 		return bucket.Response{}, storage.ErrNotExist
 	}
 
-	response := bucket.Response{Body: out.Body, Length: aws.ToInt64(out.ContentLength), ETag: out.ETag, ContentRange: aws.ToString(out.ContentRange)}
+	response := bucket.Response{
+		Body:         out.Body,
+		Length:       aws.ToInt64(out.ContentLength),
+		ETag:         out.ETag,
+		ContentRange: aws.ToString(out.ContentRange),
+	}
 	if stored := aws.ToString(out.ChecksumCRC32); stored != "" && out.ChecksumType == types.ChecksumTypeFullObject {
 		crc := crc32.NewIEEE()
 		response.Checksum = &bucket.Checksum{Writer: crc, Name: "CRC-32", Stored: stored, Sum: func() string { return formatSum(crc.Sum32()) }}

@@ -49,6 +49,9 @@ func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error 
 // was requested, because the response does not include locks.
 func (u *upload) confirmedBy(response *s3.PutObjectOutput) bool {
 	summed := !u.needChecksum || aws.ToString(response.ChecksumCRC32) == u.sum()
-	encrypted := u.confirmEncryption(&s3.HeadObjectOutput{ServerSideEncryption: response.ServerSideEncryption, SSEKMSKeyId: response.SSEKMSKeyId}) == nil
+	encrypted := u.confirmEncryption(&s3.HeadObjectOutput{
+		ServerSideEncryption: response.ServerSideEncryption,
+		SSEKMSKeyId:          response.SSEKMSKeyId,
+	}) == nil
 	return response.ETag != nil && summed && encrypted && u.LockMode == ""
 }

@@ -64,38 +64,49 @@ func params() (all []Param) {
 const notInURL = "credentials come from the environment, a profile or a role, never from a URL"
 
 func (s *Settings) query() setting.Query {
-	return setting.Query{Kind: "S3", Credentials: notInURL, Settings: []setting.Setting{
-		{Name: "endpoint", Usage: "`URL` of the S3 server", Want: "a URL such as https://s3.example.com:9000, without credentials",
-			Value: setting.Text(&s.Endpoint, setting.IsServerURL)},
-		{Name: "region", Usage: "`REGION` of the bucket", Want: "a name such as eu-central-1",
-			Value: setting.Text(&s.Region, regionName.MatchString)},
-		{Name: "profile", Usage: "`PROFILE` of the AWS configuration", Want: "a name", Value: setting.Text(&s.Profile, setting.IsLine)},
-		{Name: "path-style", Usage: "put the bucket name in the request path instead of the host name", Bool: true, Want: "true or false",
-			Value: setting.Toggle(&s.PathStyle)},
-		setting.CAFile(&s.CAFile),
-		setting.Proxy(&s.Proxy),
-		{Name: "sse", Protects: true, Usage: "server-side encryption `ALGORITHM`: AES256, aws:kms or aws:kms:dsse",
-			Want:  "AES256, aws:kms or aws:kms:dsse",
-			Value: setting.Text(&s.SSE, setting.OneOf(types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms, types.ServerSideEncryptionAwsKmsDsse))},
-		{Name: "sse-kms-key-id", Protects: true, Usage: "`ID`, ARN or alias of the KMS key", Want: "the id, ARN or alias of a key",
-			Value: setting.Text(&s.SSEKMSKeyID, setting.IsLine)},
-		{Name: "lock-mode", Protects: true, Usage: "`MODE` of the object lock: GOVERNANCE or COMPLIANCE", Want: "GOVERNANCE or COMPLIANCE",
-			Value: setting.Text(&s.LockMode, setting.OneOf(types.ObjectLockModeGovernance, types.ObjectLockModeCompliance))},
-		setting.LockFor(&s.LockFor),
-		{Name: "storage-class", Usage: "storage `CLASS`, such as STANDARD_IA", Want: "a class such as STANDARD_IA",
-			Value: setting.Text(&s.StorageClass, className.MatchString)},
-		{Name: "checksum", Usage: "`KIND`: crc32 to require a checksum, or none (default: crc32 if the server supports it)",
-			Want: "crc32 or none", Value: checksumValue(s)},
-		setting.Retries(&s.Retries),
-		setting.Timeout(&s.Timeout),
-		setting.RateLimit(&s.RateLimit),
-	}}
+	return setting.Query{
+		Kind:        "S3",
+		Credentials: notInURL,
+		Settings: []setting.Setting{
+			{Name: "endpoint", Usage: "`URL` of the S3 server", Want: "a URL such as https://s3.example.com:9000, without credentials",
+				Value: setting.Text(&s.Endpoint, setting.IsServerURL)},
+			{Name: "region", Usage: "`REGION` of the bucket", Want: "a name such as eu-central-1",
+				Value: setting.Text(&s.Region, regionName.MatchString)},
+			{Name: "profile", Usage: "`PROFILE` of the AWS configuration", Want: "a name", Value: setting.Text(&s.Profile, setting.IsLine)},
+			{Name: "path-style", Usage: "put the bucket name in the request path instead of the host name", Bool: true, Want: "true or false",
+				Value: setting.Toggle(&s.PathStyle)},
+			setting.CAFile(&s.CAFile),
+			setting.Proxy(&s.Proxy),
+			{Name: "sse", Protects: true, Usage: "server-side encryption `ALGORITHM`: AES256, aws:kms or aws:kms:dsse",
+				Want: "AES256, aws:kms or aws:kms:dsse",
+				Value: setting.Text(&s.SSE,
+					setting.OneOf(types.ServerSideEncryptionAes256, types.ServerSideEncryptionAwsKms, types.ServerSideEncryptionAwsKmsDsse))},
+			{Name: "sse-kms-key-id", Protects: true, Usage: "`ID`, ARN or alias of the KMS key", Want: "the id, ARN or alias of a key",
+				Value: setting.Text(&s.SSEKMSKeyID, setting.IsLine)},
+			{Name: "lock-mode", Protects: true, Usage: "`MODE` of the object lock: GOVERNANCE or COMPLIANCE", Want: "GOVERNANCE or COMPLIANCE",
+				Value: setting.Text(&s.LockMode, setting.OneOf(types.ObjectLockModeGovernance, types.ObjectLockModeCompliance))},
+			setting.LockFor(&s.LockFor),
+			{Name: "storage-class", Usage: "storage `CLASS`, such as STANDARD_IA", Want: "a class such as STANDARD_IA",
+				Value: setting.Text(&s.StorageClass, className.MatchString)},
+			{Name: "checksum", Usage: "`KIND`: crc32 to require a checksum, or none (default: crc32 if the server supports it)",
+				Want: "crc32 or none", Value: checksumValue(s)},
+			setting.Retries(&s.Retries),
+			setting.Timeout(&s.Timeout),
+			setting.RateLimit(&s.RateLimit),
+		},
+	}
 }
 
 // Parse parses a store URL of the form s3://bucket/prefix?name=value. [Params] lists the valid names. Errors wrap
 // [fail.ErrUsage], and never quote a setting's value.
 func Parse(u *url.URL) (Settings, error) {
-	s := Settings{Bucket: u.Host, Prefix: strings.Trim(u.Path, "/"), Checksum: ChecksumCRC32, Retries: setting.DefaultRetries, Timeout: setting.DefaultTimeout}
+	s := Settings{
+		Bucket:   u.Host,
+		Prefix:   strings.Trim(u.Path, "/"),
+		Checksum: ChecksumCRC32,
+		Retries:  setting.DefaultRetries,
+		Timeout:  setting.DefaultTimeout,
+	}
 	if err := s.checkLocation(u); err != nil {
 		return Settings{}, err
 	}

@@ -92,7 +92,12 @@ func (u *upload) abort(ctx context.Context) {
 			continue
 		}
 
-		parts, err := u.client.ListParts(ctx, &s3.ListPartsInput{Bucket: &u.Bucket, Key: found.Key, UploadId: found.UploadId, MaxParts: aws.Int32(1)})
+		parts, err := u.client.ListParts(ctx, &s3.ListPartsInput{
+			Bucket:   &u.Bucket,
+			Key:      found.Key,
+			UploadId: found.UploadId,
+			MaxParts: aws.Int32(1),
+		})
 		if err == nil && len(parts.Parts) == 0 {
 			_ = u.abortUpload(ctx, *found.Key, found.UploadId)
 		}

@@ -81,7 +81,8 @@ func (r *ReaderAt) readTable(compressed *io.SectionReader, plain int64) error {
 
 	for i := range r.table.NumFrames() {
 		frame, _ := r.table.EntryByID(i)
-		if int64(frame.DecompressedOffset) != i*frameSize || int64(frame.DecompressedSize) != min(frameSize, plain-i*frameSize) || frame.CompressedSize > frameSize+frameOverhead {
+		if int64(frame.DecompressedOffset) != i*frameSize || int64(frame.DecompressedSize) != min(frameSize, plain-i*frameSize) ||
+			frame.CompressedSize > frameSize+frameOverhead {
 			return fmt.Errorf("compressed block %d has changed since it was stored", i)
 		}
 	}

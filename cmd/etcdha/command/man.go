@@ -105,6 +105,7 @@ func manLines(w io.Writer, text string) {
 
 // roffEscapes escapes the characters that roff would interpret, or would replace with typographic characters that break
 // pasted commands.
-var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, `"`, `\(dq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`, "\n.", "\n\\&.")
+var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`,
+	`"`, `\(dq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`, "\n.", "\n\\&.")
 
 func roff(text string) string { return roffEscapes.Replace("\n" + text)[1:] }

@@ -62,7 +62,8 @@ func uncommented(data string) string {
 const generatedInstead = "change the file that this unit is generated from, or override ExecStart= in a drop-in in /etc"
 
 var (
-	generated    = regexp.MustCompile(`(?i)\bdo not (edit|modify|change)\b|\b(auto)?generated (by|from|with|using)\b|\bautomatically generated\b`)
+	generated = regexp.MustCompile(
+		`(?i)\bdo not (edit|modify|change)\b|\b(auto)?generated (by|from|with|using)\b|\bautomatically generated\b`)
 	templateName = regexp.MustCompile(`\.(j2|jinja2?|erb|epp|tmpl|tpl|tftpl|gotmpl|mustache|template)$`)
 
 	// templateLine matches lines that occur only in templates. It ignores {{ }} in the middle of a line, which a unit
@@ -160,9 +161,10 @@ var owners = []owner{
 		instead: "let Talos manage the server list. " +
 			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
-		path:    regexp.MustCompile(`/etc/kubernetes/static-pod-resources/`),
-		content: regexp.MustCompile(`["']?namespace["']?: *["']?openshift-kube-apiserver\b|["']?apiServerArguments["']?:|\bapiVersion["']?: *["']?[a-z.]+\.openshift\.io/`),
-		reason:  "belongs to OpenShift, whose operators manage this file",
+		path: regexp.MustCompile(`/etc/kubernetes/static-pod-resources/`),
+		content: regexp.MustCompile(
+			`["']?namespace["']?: *["']?openshift-kube-apiserver\b|["']?apiServerArguments["']?:|\bapiVersion["']?: *["']?[a-z.]+\.openshift\.io/`),
+		reason: "belongs to OpenShift, whose operators manage this file",
 		instead: "follow OpenShift's procedure to replace the control plane machine or member. " +
 			"The etcd and kube-apiserver operators then update the list",
 	}, {
@@ -189,7 +191,8 @@ var owners = []owner{
 		path:    regexp.MustCompile(`/(group_vars|host_vars)/`),
 		content: topKey(`etcd_access_addresses|etcd_deployment_type|etcd_hosts|kube_apiserver_[a-z_]+`),
 		reason:  "contains Kubespray's Ansible variables",
-		instead: "change the inventory and run the playbook that adds or removes the node; afterwards `etcdha apiserver show --file` shows the result",
+		instead: "change the inventory and run the playbook that adds or removes the node; " +
+			"afterwards `etcdha apiserver show --file` shows the result",
 	}, {
 		content:      topKey(`services`),
 		extraContent: regexp.MustCompile(`(?m)^ +image:`),

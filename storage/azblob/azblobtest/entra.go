@@ -25,7 +25,8 @@ const (
 
 // Token is valid until the year 2100. Azurite checks its audience, issuer and times, but not its signature.
 var Token = part(`{"alg":"HS256","typ":"JWT"}`) + "." +
-	part(`{"aud":"https://storage.azure.com","iss":"https://sts.windows.net/the-tenant/","iat":1,"nbf":1,"exp":4102444800}`) + "." + part("signature")
+	part(`{"aud":"https://storage.azure.com","iss":"https://sts.windows.net/the-tenant/","iat":1,"nbf":1,"exp":4102444800}`) +
+	"." + part("signature")
 
 func part(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 
@@ -43,7 +44,11 @@ func StartEntra(t testing.TB, ca *pkitest.CA) *Entra {
 	e, routes := &Entra{}, http.NewServeMux()
 	routes.HandleFunc("GET /"+Tenant+"/v2.0/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		at := e.URL + "/" + Tenant
-		_ = json.NewEncoder(w).Encode(map[string]string{"issuer": at + "/v2.0", "authorization_endpoint": at + "/authorize", "token_endpoint": at + "/token"})
+		_ = json.NewEncoder(w).Encode(map[string]string{
+			"issuer":                 at + "/v2.0",
+			"authorization_endpoint": at + "/authorize",
+			"token_endpoint":         at + "/token",
+		})
 	})
 	routes.HandleFunc("POST /"+Tenant+"/token", func(w http.ResponseWriter, r *http.Request) {
 		e.grant(w, r, r.FormValue("client_secret") == ClientSecret || r.FormValue("client_assertion") != "")
@@ -71,7 +76,12 @@ func (e *Entra) grant(w http.ResponseWriter, r *http.Request, valid bool) {
 		_, _ = fmt.Fprint(w, `{"error":"invalid_client","error_description":"AADSTS7000215: Invalid client secret provided.\r\nTrace ID: 1"}`)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(map[string]any{"access_token": Token, "expires_in": 3600, "token_type": "Bearer", "resource": r.Form.Get("resource")})
+	_ = json.NewEncoder(w).Encode(map[string]any{
+		"access_token": Token,
+		"expires_in":   3600,
+		"token_type":   "Bearer",
+		"resource":     r.Form.Get("resource"),
+	})
 }
 
 // Asked returns the parameters of the last request for a token.

@@ -49,7 +49,11 @@ func Setenv() {
 			_ = os.Unsetenv(name)
 		}
 	}
-	for name, value := range map[string]string{"AZURE_STORAGE_KEY": Key, "IDENTITY_ENDPOINT": "http://127.0.0.1:1", "IDENTITY_HEADER": identityHeader} {
+	for name, value := range map[string]string{
+		"AZURE_STORAGE_KEY": Key,
+		"IDENTITY_ENDPOINT": "http://127.0.0.1:1",
+		"IDENTITY_HEADER":   identityHeader,
+	} {
 		_ = os.Setenv(name, value) // fails only for an invalid name
 	}
 }
@@ -169,7 +173,12 @@ func (s *Server) Client(t testing.TB) *container.Client {
 // SAS returns a shared access signature for the [Container], with permissions such as "rl".
 func SAS(t testing.TB, permissions string, expiry time.Time) string {
 	t.Helper()
-	signed, err := sas.BlobSignatureValues{Version: version, ContainerName: Container, Permissions: permissions, ExpiryTime: expiry}.SignWithSharedKey(sharedKey(t))
+	signed, err := sas.BlobSignatureValues{
+		Version:       version,
+		ContainerName: Container,
+		Permissions:   permissions,
+		ExpiryTime:    expiry,
+	}.SignWithSharedKey(sharedKey(t))
 	if err != nil {
 		t.Fatal(err)
 	}

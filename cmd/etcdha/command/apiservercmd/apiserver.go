@@ -35,7 +35,11 @@ func Command() *cli.Command {
 }
 
 func fileFlag(file *string) cli.Flag {
-	return &cli.StringFlag{Name: "file", Destination: file, Usage: "manifest, unit, environment file or kubeadm configuration `FILE` (default: found on this host)"}
+	return &cli.StringFlag{
+		Name:        "file",
+		Destination: file,
+		Usage:       "manifest, unit, environment file or kubeadm configuration `FILE` (default: found on this host)",
+	}
 }
 
 // repeatApiserver returns the flags that make a suggested command use the same apiserver and etcd as the current command.

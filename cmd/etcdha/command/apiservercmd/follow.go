@@ -195,7 +195,8 @@ prints to stdout and installs nothing.`,
 
 func install(_ context.Context, c *cmdline.Call, o *installOptions) error {
 	if o.render == "" {
-		return fail.WithHint(fail.Usagef("--render is missing: static-pod or systemd"), "use static-pod if kubelet runs the apiserver, and systemd otherwise")
+		return fail.WithHint(fail.Usagef("--render is missing: static-pod or systemd"),
+			"use static-pod if kubelet runs the apiserver, and systemd otherwise")
 	}
 
 	agent, err := o.agent(c)

@@ -64,7 +64,12 @@ installs nothing. The comments in the file describe the remaining setup.`,
 }
 
 func kubeconfigFlag(file *string) cli.Flag {
-	return &cli.StringFlag{Name: "kubeconfig", Destination: file, Action: cmdline.NotEmpty("kubeconfig"), Usage: "kubeconfig `FILE` (default: kubectl's, or kubeadm's admin.conf)"}
+	return &cli.StringFlag{
+		Name:        "kubeconfig",
+		Destination: file,
+		Action:      cmdline.NotEmpty("kubeconfig"),
+		Usage:       "kubeconfig `FILE` (default: kubectl's, or kubeadm's admin.conf)",
+	}
 }
 
 func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOptions) error {

@@ -30,7 +30,8 @@ etcdha topology -w svg > topology.svg`,
 		Description: `The output shows nodes, apiservers, etcd members, the etcd leader, lease holders and the
 shared API address. Unknown values are shown as "?".`,
 		Flags: slices.Concat([]cli.Flag{
-			o.form.FlagOf("`FORM` of the output: simple, json, yaml, svg (a picture for documents)", option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
+			o.form.FlagOf("`FORM` of the output: simple, json, yaml, svg (a picture for documents)",
+				option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
 		}, o.sources.flags()),
 		Action: cmdline.Action(showTopology, o),
 	}

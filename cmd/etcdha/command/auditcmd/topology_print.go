@@ -114,7 +114,10 @@ func printReasons(w io.Writer, t *audit.Topology, domain string) {
 	var lines []string
 	add := func(state audit.State, who, reason string) {
 		if reason != "" && state != audit.Up {
-			mark := map[audit.State]string{audit.Down: console.Paint(w, console.Red, "DOWN"), audit.Degraded: console.Paint(w, console.Yellow, "warn")}[state]
+			mark := map[audit.State]string{
+				audit.Down:     console.Paint(w, console.Red, "DOWN"),
+				audit.Degraded: console.Paint(w, console.Yellow, "warn"),
+			}[state]
 			lines = append(lines, text.Line(fmt.Sprintf("%s  %s: %s", cmp.Or(mark, "?   "), who, reason)))
 		}
 	}

@@ -284,7 +284,8 @@ func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service, result *on
 			fmt.Fprintf(c.Stdout, "%s  %-*s  %s\n", console.Paint(c.Stdout, console.Yellow, "skip"), width, r.Cluster, text.Line(r.Summary))
 			return
 		}
-		fmt.Fprintf(c.Stdout, "%s  %-*s  %s%s\n", console.Paint(c.Stdout, console.Green, "ok  "), width, r.Cluster, text.Line(r.Summary), console.Elapsed(c.Stdout, r.Took))
+		fmt.Fprintf(c.Stdout, "%s  %-*s  %s%s\n",
+			console.Paint(c.Stdout, console.Green, "ok  "), width, r.Cluster, text.Line(r.Summary), console.Elapsed(c.Stdout, r.Took))
 	})
 }
 

@@ -23,12 +23,14 @@ func logCommand() *cli.Command {
 		ArgsUsage: "etcd|apiserver",
 		Description: `The lines come from the program's newest container or from its unit. Stack traces are
 omitted. If the container should be running but is not, kubelet's errors are printed too.`,
-		Flags: []cli.Flag{&cli.IntFlag{Name: "lines", Destination: &o.lines, Value: 20, Usage: "print `N` lines", Action: func(_ *cli.Context, n int) error {
-			if n <= 0 {
-				return fail.Usagef("--lines must be positive, got %d", n)
-			}
-			return nil
-		}}},
+		Flags: []cli.Flag{
+			&cli.IntFlag{Name: "lines", Destination: &o.lines, Value: 20, Usage: "print `N` lines", Action: func(_ *cli.Context, n int) error {
+				if n <= 0 {
+					return fail.Usagef("--lines must be positive, got %d", n)
+				}
+				return nil
+			}},
+		},
 		Action: cmdline.Action(printLog, o),
 	}
 }

@@ -84,9 +84,16 @@ func (set *settings) addSecret(name, value string) string {
 
 // createConfig creates the configuration and its keys. It writes nothing until etcd and the store have answered.
 func (s *setup) createConfig(ctx context.Context) error {
-	set := &settings{Name: s.store.Cluster, Template: s.template, ForChart: s.print == printValues, NodeKey: filepath.Join(secretsDir, "node-key"),
-		SignKey: filepath.Join(secretsDir, "sign-key"), VerifyKey: filepath.Join(secretsDir, "verify-key"),
-		Secrets: map[string]string{}, contents: map[string]string{}}
+	set := &settings{
+		Name:      s.store.Cluster,
+		Template:  s.template,
+		ForChart:  s.print == printValues,
+		NodeKey:   filepath.Join(secretsDir, "node-key"),
+		SignKey:   filepath.Join(secretsDir, "sign-key"),
+		VerifyKey: filepath.Join(secretsDir, "verify-key"),
+		Secrets:   map[string]string{},
+		contents:  map[string]string{},
+	}
 	for _, step := range []func(context.Context, *settings) error{s.askStore, s.findEtcd, s.checkStore, s.askAlerts} {
 		if err := step(ctx, set); err != nil {
 			return err

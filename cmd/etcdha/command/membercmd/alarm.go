@@ -199,7 +199,8 @@ func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation,
 // of a voter is still full.
 func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 	warn := func(format string, args ...any) {
-		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, fmt.Sprintf(format, args...)))
+		console.Printf(console.Unheld(c.Stderr), "%s  %s\n",
+			console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, fmt.Sprintf(format, args...)))
 	}
 
 	for _, m := range seen.Members {

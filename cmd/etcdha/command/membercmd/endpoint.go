@@ -35,7 +35,8 @@ type endpointOptions struct {
 func (o *endpointOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		o.everyMemberFlag(),
-		o.format.FlagOf("`FORM` of the output: simple, table, json, yaml, fields", option.Simple, option.Table, option.JSON, option.YAML, option.Fields),
+		o.format.FlagOf("`FORM` of the output: simple, table, json, yaml, fields",
+			option.Simple, option.Table, option.JSON, option.YAML, option.Fields),
 	}, o.etcd.Flags())
 }
 

@@ -149,7 +149,8 @@ func statusFields(endpoint string, s *pb.StatusResponse) []field {
 		{"DBSize", s.DbSize}, {"DBSizeInUse", s.DbSizeInUse}, {"DBSizeQuota", s.DbSizeQuota},
 		{"Leader", s.Leader}, {"IsLearner", s.IsLearner}, {"RaftIndex", s.RaftIndex}, {"RaftAppliedIndex", s.RaftAppliedIndex},
 		{"Errors", s.Errors}, {"Endpoint", strconv.Quote(endpoint)},
-		{"DowngradeTargetVersion", strconv.Quote(s.GetDowngradeInfo().GetTargetVersion())}, {"DowngradeEnabled", s.GetDowngradeInfo().GetEnabled()},
+		{"DowngradeTargetVersion", strconv.Quote(s.GetDowngradeInfo().GetTargetVersion())},
+		{"DowngradeEnabled", s.GetDowngradeInfo().GetEnabled()},
 	}
 }
 

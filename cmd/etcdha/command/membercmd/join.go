@@ -326,7 +326,13 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 	}
 
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
-	report := newStepReporter(&memberChange{Call: j.Call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
+	report := newStepReporter(&memberChange{
+		Call:        j.Call,
+		stepOptions: &j.step,
+		start:       j.start,
+		dataDir:     j.service.DataDir,
+		walDir:      j.service.WALDir,
+	})
 	report.findImage(ctx, j.members, seen.Cluster)
 	if err := report.install(seen.Cluster, m.ID, m.Label()); err != nil {
 		return err

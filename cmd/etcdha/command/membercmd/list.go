@@ -241,7 +241,10 @@ func (i etcdctlID) MarshalJSON() ([]byte, error) {
 // membersOutput returns a member list in etcdctl's JSON format. from is the member that reported the list.
 func membersOutput(hex bool, cluster uint64, from quorum.ID, term uint64, members []membership.Listed) etcdctlMembers {
 	id := func(n uint64) etcdctlID { return etcdctlID{n, hex} }
-	out := etcdctlMembers{Header: etcdctlHeader{ClusterID: id(cluster), MemberID: id(uint64(from)), RaftTerm: term}, Members: []etcdctlMember{}}
+	out := etcdctlMembers{
+		Header:  etcdctlHeader{ClusterID: id(cluster), MemberID: id(uint64(from)), RaftTerm: term},
+		Members: []etcdctlMember{},
+	}
 	for _, m := range members {
 		out.Members = append(out.Members, etcdctlMember{id(uint64(m.ID)), m.Name, m.PeerURLs, m.ClientURLs, m.Learner})
 	}

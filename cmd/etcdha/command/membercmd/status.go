@@ -214,8 +214,16 @@ func statusOf(o *membership.Observation, findings []membership.Finding) memberSt
 
 func memberStateOf(o *membership.Observation, m membership.Member) memberStateJSON {
 	out := memberStateJSON{
-		ID: m.ID.String(), Name: m.Name, Role: memberRole(o, m), Zone: m.Zone, PeerURLs: m.PeerURLs, ClientURLs: append([]string{}, m.ClientURLs...),
-		CaughtUp: m.CaughtUp, Health: o.Health(&m), Seconds: m.Latency.Round(time.Microsecond).Seconds(), Alarms: append([]membership.AlarmType{}, m.Alarms...),
+		ID:         m.ID.String(),
+		Name:       m.Name,
+		Role:       memberRole(o, m),
+		Zone:       m.Zone,
+		PeerURLs:   m.PeerURLs,
+		ClientURLs: append([]string{}, m.ClientURLs...),
+		CaughtUp:   m.CaughtUp,
+		Health:     o.Health(&m),
+		Seconds:    m.Latency.Round(time.Microsecond).Seconds(),
+		Alarms:     append([]membership.AlarmType{}, m.Alarms...),
 	}
 
 	if m.Err != nil {

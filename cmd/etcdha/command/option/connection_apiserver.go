@@ -25,7 +25,9 @@ func (o *Connection) FlagsOfAPIServer() []cli.Flag {
 // etcdha must use the apiserver's own cluster. There it stores the lock for apiserver restarts, and the records that mark
 // members for removal. The user name and the password may still come from environment variables, so that the password need
 // not appear on the command line.
-func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
+func (o *Connection) ConfigOfAPIServer(
+	ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string,
+) (etcdclient.Config, error) {
 	typed := *o
 	for _, flag := range ConnectionTable {
 		if !flag.anyCluster && !c.IsTyped(flag.Name) {

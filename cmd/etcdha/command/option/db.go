@@ -115,7 +115,8 @@ func isSource(arg string) bool {
 
 	fi, err := os.Stat(arg)
 	isDataDir := IsDir(filepath.Join(arg, "member")) || IsDir(filepath.Join(arg, "snap"))
-	return err == nil && fi.Mode().IsRegular() || isDataDir || arg == snapshot.Latest || arg == snapshot.LatestRehearsed || arg == source.Now ||
+	return err == nil && fi.Mode().IsRegular() || isDataDir || arg == snapshot.Latest ||
+		arg == snapshot.LatestRehearsed || arg == source.Now ||
 		strings.HasSuffix(arg, ".db") || arg == "" || strings.ContainsRune("@./~0123456789", rune(arg[0]))
 }
 

@@ -41,7 +41,9 @@ func IsDir(arg string) bool {
 
 // OpenSalvage plans the salvage of the directories in args. Snapshot files in args and the backups in the stores serve
 // as additional sources.
-func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string, spoolDir string, options salvage.Options) (_ *Salvage, err error) {
+func (o *Store) OpenSalvage(
+	ctx context.Context, c *cmdline.Call, args []string, spoolDir string, options salvage.Options,
+) (_ *Salvage, err error) {
 	sources := &source.SalvageSources{SpoolDir: spoolDir, Log: c.Log, Now: cmdline.Now, NewProgress: c.Progress}
 	s := &Salvage{call: c, sources: sources, opened: []io.Closer{sources}}
 	defer func() {

@@ -105,7 +105,8 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, WithPermission(err)
 	case missingDir(arg) != "":
-		return nil, fail.WithHint(fail.Usagef("no file %s: directory %s does not exist", arg, missingDir(arg)), "check the path, and that its disk is mounted")
+		return nil, fail.WithHint(fail.Usagef("no file %s: directory %s does not exist", arg, missingDir(arg)),
+			"check the path, and that its disk is mounted")
 	case len(urls) == 0:
 		return nil, fail.WithHint(fail.Usagef("no file %s", arg), "to select a backup by its id, give --store or set ETCDHA_STORE")
 	}

@@ -38,7 +38,8 @@ func (m *standbyMonitor) report(s replay.State, problem error) {
 
 	if isDue := s != m.state && cmdline.Now().Sub(m.logged) >= logEvery; isDue || s.Backup != m.state.Backup {
 		m.logged = cmdline.Now()
-		m.log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
+		m.log.Info("the standby is ready", "revision", s.Revision,
+			"of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
 	}
 	m.state = s
 	m.problem = problem
@@ -102,7 +103,8 @@ func (m *standbyMonitor) ready() (string, error) {
 func (m *standbyMonitor) collect(metrics chan<- prometheus.Metric) {
 	s, problem := m.current()
 	gauge := func(name, help string, value float64) {
-		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc("etcdha_standby_"+name, help, []string{"cluster"}, nil), prometheus.GaugeValue, value, s.Cluster)
+		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc("etcdha_standby_"+name, help, []string{"cluster"}, nil),
+			prometheus.GaugeValue, value, s.Cluster)
 	}
 
 	ready := 0.0
@@ -112,6 +114,7 @@ func (m *standbyMonitor) collect(metrics chan<- prometheus.Metric) {
 	gauge("ready", "1 if the standby is less than 2 minutes behind and restore follow reports no problems.", ready)
 	if !s.Complete.IsZero() {
 		gauge("revision", "Revision of the standby.", float64(s.Revision))
-		gauge("complete_timestamp_seconds", "Time up to which the standby has every change, in seconds since 1970.", float64(s.Complete.UnixMilli())/1000)
+		gauge("complete_timestamp_seconds", "Time up to which the standby has every change, in seconds since 1970.",
+			float64(s.Complete.UnixMilli())/1000)
 	}
 }

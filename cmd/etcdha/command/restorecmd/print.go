@@ -210,7 +210,8 @@ func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *r
 	for _, m := range r.Report.Members {
 		clientURLs = append(clientURLs, m.ClientURLs...)
 	}
-	m := membership.RestoredMember(o.member.Name, o.member.PeerURLs, clientURLs, o.member.InitialCluster, cmp.Or(host.ImageVersion(o.image), r.Report.ClusterVersion))
+	m := membership.RestoredMember(o.member.Name, o.member.PeerURLs, clientURLs,
+		o.member.InitialCluster, cmp.Or(host.ImageVersion(o.image), r.Report.ClusterVersion))
 	m.Image = o.image
 	m.Flags = o.settings(c, r)
 

@@ -125,7 +125,12 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	}
 
 	// Record the result even after an interrupt, which is the normal way to end --keep.
-	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: cmdline.Now(), Checks: checks, Etcdha: c.Version})
+	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{
+		Kind:   snapshot.ReportRehearsal,
+		Time:   cmdline.Now(),
+		Checks: checks,
+		Etcdha: c.Version,
+	})
 	keysErr := source.CheckKeys(checks)
 	err = errors.Join(err, keysErr)
 

@@ -211,7 +211,8 @@ func printSalvageResult(w io.Writer, result *salvage.Result) {
 	fmt.Fprintf(w, "  %s: revision %d, %s\n", console.Size(result.Report.TotalSize), result.Report.Revision,
 		english.Plural(int(result.Report.TotalKeys), "key", ""))
 	if result.Unconfirmed > 0 {
-		fmt.Fprintf(w, "  includes %s that may never have been acknowledged to a client\n", english.Plural(result.Unconfirmed, "entry", "entries"))
+		fmt.Fprintf(w, "  includes %s that may never have been acknowledged to a client\n",
+			english.Plural(result.Unconfirmed, "entry", "entries"))
 	}
 	if result.Refused > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused,

@@ -71,7 +71,8 @@ func (o *restoreOptions) localMember(
 	var found []membership.TargetMember
 	for _, m := range voters {
 		names = append(names, m.Name)
-		if byName && m.Name == o.member.Name || !byName && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) }) {
+		if byName && m.Name == o.member.Name ||
+			!byName && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) }) {
 			found = append(found, m)
 		}
 	}

@@ -53,7 +53,8 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 
 		selector, err := objects.NewSelector(name, o.namespace)
 		if err != nil || !strings.Contains(name, "/") {
-			return nil, fail.WithHint(fail.Usagef("--without %q is not TYPE/NAME", name), "for example --without deployments/web -n shop, or --without %s", webhooks)
+			return nil, fail.WithHint(fail.Usagef("--without %q is not TYPE/NAME", name),
+				"for example --without deployments/web -n shop, or --without %s", webhooks)
 		}
 		wanted = append(wanted, &leftOut{what: name, selects: selector.Selects})
 	}

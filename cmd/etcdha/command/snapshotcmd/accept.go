@@ -67,7 +67,8 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" no longer skips these backups as suspicious\n",
 			accepted[0], english.Plural(n-1, "later backup", ""))
 	}
-	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
+	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s",
+		accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
 	return nil
 }
 

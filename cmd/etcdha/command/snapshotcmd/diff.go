@@ -54,7 +54,8 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 		want = 1
 	}
 	if len(c.Args) != want {
-		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"), "etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
+		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"),
+			"etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
 	}
 
 	d := kubernetes.DiffOptions{All: o.all}

@@ -20,7 +20,9 @@ import (
 //
 // joinBackups returns the URLs of the remaining stores, and an error that says why the other stores were dropped. A mismatch is
 // only a warning if the snapshot is also saved to a file and --store is not on the command line.
-func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, urls []string) (left []string, lost error) {
+func (o *saveOptions) joinBackups(
+	ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, urls []string,
+) (left []string, lost error) {
 	var joined []*snapshot.Catalog
 	for i, catalog := range s.Catalogs {
 		err := o.join(ctx, c, clusterID, s, catalog)
@@ -45,7 +47,9 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 
 // join sets catalog.Cluster to the name under which the store has this cluster's backups. It returns an error if those backups
 // are encrypted or signed, and the new backup would not be.
-func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, catalog *snapshot.Catalog) error {
+func (o *saveOptions) join(
+	ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, catalog *snapshot.Catalog,
+) error {
 	if !o.store.HasCluster(c) {
 		name, err := nameIn(ctx, catalog, clusterID)
 		if err != nil {
@@ -104,5 +108,6 @@ func hasCluster(ctx context.Context, catalog *snapshot.Catalog, name string, clu
 	named := *catalog
 	named.Cluster = name
 	listed, err := named.Index(ctx)
-	return slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) }), err
+	return slices.ContainsFunc(listed,
+		func(l snapshot.Listing) bool { return strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) }), err
 }

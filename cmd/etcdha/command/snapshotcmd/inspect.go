@@ -103,7 +103,12 @@ func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
 	rows := console.Grid{console.Heading("type", "namespace", "objects", "size")}
 	const most = 20
 	for _, share := range u.Types[:min(len(u.Types), most)] {
-		rows = append(rows, []console.Cell{{Text: typeOf(share)}, {Text: share.Namespace}, {Text: fmt.Sprint(share.Objects)}, {Text: console.Size(share.Bytes)}})
+		rows = append(rows, []console.Cell{
+			{Text: typeOf(share)},
+			{Text: share.Namespace},
+			{Text: fmt.Sprint(share.Objects)},
+			{Text: console.Size(share.Bytes)},
+		})
 	}
 	rows.Print(c.Stdout, rows.Widths())
 	if more := len(u.Types) - most; more > 0 {

@@ -92,7 +92,9 @@ func (r *logReader) readStore(ctx context.Context) error {
 
 // addInOrder adds the changes in the given spans of the change log. It reads the changes in the gaps between the spans
 // from the backups.
-func (r *logReader) addInOrder(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, h *replay.History, spans []changelog.Span) error {
+func (r *logReader) addInOrder(
+	ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, h *replay.History, spans []changelog.Span,
+) error {
 	for _, s := range spans {
 		if s.Since.After(r.since) {
 			if err := r.addBackups(ctx, catalog, backups, s.First-1); err != nil {

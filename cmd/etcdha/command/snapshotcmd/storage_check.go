@@ -69,7 +69,12 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 		}
 	}})
 
-	if _, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: store.String(), Passed: err == nil && checks.Err() == nil, Checks: checks}); jsonErr != nil {
+	_, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{
+		Snapshot: store.String(),
+		Passed:   err == nil && checks.Err() == nil,
+		Checks:   checks,
+	})
+	if jsonErr != nil {
 		return jsonErr
 	}
 	if checks.Err() != nil {

@@ -45,7 +45,8 @@ func SVG(title string, tiles []Tile) []byte {
 	slices.SortStableFunc(tiles, func(a, b Tile) int { return cmp.Compare(b.Weight, a.Weight) })
 
 	var out bytes.Buffer
-	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" height="%[2]d" role="img">`+"\n", width, height)
+	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" height="%[2]d" role="img">`+"\n",
+		width, height)
 	fmt.Fprintf(&out, "<title>%s</title>\n<style>\n%s</style>\n", escaped(title), style)
 	draw(&out, tiles, area{0, 0, width, height})
 	out.WriteString("</svg>\n")
@@ -96,7 +97,8 @@ func drawTile(out *bytes.Buffer, t Tile, a area) {
 		class = ` class="faint"`
 	}
 
-	fmt.Fprintf(out, `<svg x="%.1f" y="%.1f" width="%.1f" height="%.1f"><rect width="100%%" height="100%%"%s/>`, a.x, a.y, a.width, a.height, class)
+	fmt.Fprintf(out, `<svg x="%.1f" y="%.1f" width="%.1f" height="%.1f"><rect width="100%%" height="100%%"%s/>`,
+		a.x, a.y, a.width, a.height, class)
 	fmt.Fprintf(out, "<title>%s: %s</title>", escaped(t.Label), escaped(t.Detail))
 	if a.width >= labelWidth && a.height >= labelHeight {
 		fmt.Fprintf(out, `<text x="6" y="16">%s</text>`, escaped(t.Label))
