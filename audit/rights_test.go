@@ -112,5 +112,6 @@ func allows(r rbacv1.PolicyRule, request string) bool {
 	if len(parts) > 1 {
 		verb, named = "get", slices.Contains(r.ResourceNames, path.Base(request))
 	}
-	return slices.Contains(r.APIGroups, group) && slices.Contains(r.Resources, parts[0]) && slices.Contains(r.Verbs, verb) && named
+	onResource := slices.Contains(r.APIGroups, group) && slices.Contains(r.Resources, parts[0])
+	return onResource && slices.Contains(r.Verbs, verb) && named
 }

@@ -145,7 +145,8 @@ func replaces(r, last *status.Record) bool {
 	// next scheduled time, and a record that is reconstructed from the backup then gets that later time. So also check whether
 	// the backup started before r finished.
 	during := last.Passed && !last.Started.After(r.Finished)
-	return last.Instance == "" && r.Instance != "" && (r.Slot.Equal(last.Slot) || during)
+	sameRun := r.Slot.Equal(last.Slot) || during
+	return last.Instance == "" && r.Instance != "" && sameRun
 }
 
 // recount sets the Missed field (the number of scheduled times that were skipped) in each of the given runs. The runs are

@@ -37,7 +37,8 @@ func (c *chaos) judgeRecords(cluster string, job config.Job) {
 
 	for i, r := range records {
 		// After a failed snapshot, the next instance takes one at once, in its own slot.
-		repeated := job.Name == jobname.Snapshot && i > 0 && !records[i-1].Passed && records[i-1].Instance != r.Instance
+		afterFailureOfAnother := i > 0 && !records[i-1].Passed && records[i-1].Instance != r.Instance
+		repeated := job.Name == jobname.Snapshot && afterFailureOfAnother
 		if !repeated && !job.Schedule.Latest(r.Slot).Equal(r.Slot) {
 			c.t.Errorf("%s of %s: %s is not a slot", job.Name, cluster, r.Slot)
 		}

@@ -88,13 +88,14 @@ func (o *Observation) allAgree() bool {
 // It returns nil if the step is allowed.
 func (o *Observation) corruptionHazard(s Step) *Hazard {
 	m := o.member(s.ID)
+	isStartedVoter := m != nil && !m.Learner && m.Started()
 	switch {
 	case !o.Alarmed(Corrupt), !o.HasQuorum:
 		return nil
 	case o.comparison != nil && len(o.comparison.right) > 0:
 		return o.uncomparedLeaderHazard(s)
 	case s.Kind == quorum.AddLearner, s.Kind == quorum.Promote:
-	case s.Kind == quorum.Remove && m != nil && !m.Learner && m.Started():
+	case s.Kind == quorum.Remove && isStartedVoter:
 	default:
 		return nil
 	}

@@ -104,8 +104,12 @@ func TestRealMembersAreLost(t *testing.T) {
 		switch {
 		case m.Endpoint != c.Members[nameIndex(m.Name)].ClientURL:
 			t.Errorf("%s answered at %s", m.Name, m.Endpoint)
-		case s.Version != version.Version || s.DBSize == 0 || s.DBSizeInUse == 0 || s.DBSizeQuota == 0 || s.RaftTerm < 2 || s.RaftIndex == 0:
-			t.Errorf("%s: %+v", m.Name, s)
+		case s.Version != version.Version:
+			t.Errorf("%s has version %s, want %s", m.Name, s.Version, version.Version)
+		case s.DBSize == 0 || s.DBSizeInUse == 0 || s.DBSizeQuota == 0:
+			t.Errorf("%s lacks a size: %+v", m.Name, s)
+		case s.RaftTerm < 2 || s.RaftIndex == 0:
+			t.Errorf("%s is at term %d and index %d, want at least 2 and 1", m.Name, s.RaftTerm, s.RaftIndex)
 		case m.Latency <= 0 || m.Latency > membership.AnswerTimeout:
 			t.Errorf("%s answered in %s", m.Name, m.Latency)
 		case s.ClockAhead == nil || s.ClockAhead.Abs() > 2*time.Second:
@@ -195,7 +199,8 @@ func TestRealChanges(t *testing.T) {
 		// the server first has to see that the members are healthy
 		wait.Until(t, fmt.Sprintf("the answer %v to %s", want, s.Kind), func(context.Context) error {
 			err := client.Change(t.Context(), endpoint, s)
-			done := lost && want == nil && (errors.Is(err, membership.ErrExists) || errors.Is(err, membership.ErrNotFound))
+			repeated := errors.Is(err, membership.ErrExists) || errors.Is(err, membership.ErrNotFound)
+			done := lost && want == nil && repeated
 			lost = err != nil && !errors.Is(err, membership.ErrUnhealthy)
 			return wait.That(done || errors.Is(err, want), "got %v", err)
 		})

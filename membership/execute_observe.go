@@ -198,6 +198,7 @@ func (o *Observation) tookEffect(s Step) bool {
 // it is added.
 func sameSteps(a, b []Step) bool {
 	return slices.EqualFunc(a, b, func(a, b Step) bool {
-		return a.Kind == b.Kind && (a.ID == b.ID || a.ID == 0 || b.ID == 0) && sameURLs(a.PeerURLs, b.PeerURLs)
+		sameMember := a.ID == b.ID || a.ID == 0 || b.ID == 0
+		return a.Kind == b.Kind && sameMember && sameURLs(a.PeerURLs, b.PeerURLs)
 	})
 }

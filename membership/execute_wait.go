@@ -61,7 +61,10 @@ func (r *run) waitForJoin(ctx context.Context, p Planned) error {
 // has caught up, endJoinWait reports the waiting step as done.
 func (r *run) endJoinWait(remaining []Step) {
 	h := r.joinWait
-	if h == nil || len(remaining) > 0 && remaining[0].Kind == quorum.Heal && remaining[0].ID == h.planned.Step.ID {
+	if h == nil {
+		return
+	}
+	if len(remaining) > 0 && remaining[0].Kind == quorum.Heal && remaining[0].ID == h.planned.Step.ID {
 		return
 	}
 

@@ -83,5 +83,8 @@ func (s *Status) Full() bool {
 // hasSpace reports whether the member of a NOSPACE alarm has free space again.
 func (o *Observation) hasSpace(a Alarm) bool {
 	m := o.member(a.MemberID)
-	return m != nil && m.Status != nil && m.Status.DBSizeQuota > 0 && !m.Status.Full()
+	if m == nil || m.Status == nil {
+		return false
+	}
+	return m.Status.DBSizeQuota > 0 && !m.Status.Full()
 }

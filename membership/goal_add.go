@@ -36,7 +36,8 @@ func (a addition) resolve(o *Observation) (decider, error) {
 	}
 
 	m := o.withPeerURLs(a.peerURLs)
-	if m == nil || m.Learner || m.Name != a.name || m.Status != nil || !o.HasQuorum {
+	isSilentVoter := m != nil && !m.Learner && m.Status == nil
+	if !isSilentVoter || m.Name != a.name || !o.HasQuorum {
 		return a, nil
 	}
 

@@ -314,7 +314,9 @@ func (l *etcdLock) canTakeOver(value []byte) bool {
 	if json.Unmarshal(value, &v) != nil {
 		return false
 	}
-	return v.Owner != "" && v.Owner == l.value.Owner || v.ClusterID != 0 && v.ClusterID != l.value.ClusterID
+	sameOwner := v.Owner != "" && v.Owner == l.value.Owner
+	otherCluster := v.ClusterID != 0 && v.ClusterID != l.value.ClusterID
+	return sameOwner || otherCluster
 }
 
 // checkFree returns an error if the lock is held or cannot be read. It also records the cluster id.

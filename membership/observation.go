@@ -150,7 +150,8 @@ func (m *Member) Started() bool { return m.Name != "" || m.Status != nil }
 
 // follows reports whether m answered, and follows the observed leader in the same raft term.
 func (o *Observation) follows(m *Member) bool {
-	if m.Status == nil || m.Err != nil || o.Leader == 0 || m.Status.Leader != o.Leader {
+	answered := m.Status != nil && m.Err == nil
+	if !answered || o.Leader == 0 || m.Status.Leader != o.Leader {
 		return false
 	}
 	leader := o.Member(o.Leader)

@@ -36,7 +36,8 @@ func (l *observer) waitCaughtUp(ctx context.Context, list *List) (leader quorum.
 func (l *observer) leader() *answer {
 	var leader *answer
 	for _, a := range l.answers {
-		if a.status != nil && a.status.Leader == a.id && (leader == nil || a.status.RaftTerm > leader.status.RaftTerm) {
+		leads := a.status != nil && a.status.Leader == a.id
+		if leads && (leader == nil || a.status.RaftTerm > leader.status.RaftTerm) {
 			leader = a
 		}
 	}
@@ -79,7 +80,8 @@ func (l *observer) waitApplied(ctx context.Context, list *List, leader *answer, 
 				waiting = waiting || a.cutOff == nil || a.list == nil
 			default:
 				a.caughtUp = a.status.RaftApplied >= committed
-				waiting = waiting || !a.caughtUp && (a.cutOff == nil || a.list == nil)
+				mayCatchUp := a.cutOff == nil || a.list == nil
+				waiting = waiting || !a.caughtUp && mayCatchUp
 			}
 		}
 

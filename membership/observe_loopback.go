@@ -47,7 +47,8 @@ func (a *httpInfo) readPeer(name string, value float64) {
 // advertise a loopback client URL, and only the local member answers.
 func (l *observer) findConnected(ctx context.Context, o *Observation) {
 	r, ok := l.reader.(peerReader)
-	if !ok || !o.HasQuorum || len(l.answers) != 1 || !o.sharesLoopback() {
+	onlyLocalAnswers := len(l.answers) == 1 && o.sharesLoopback()
+	if !ok || !o.HasQuorum || !onlyLocalAnswers {
 		return
 	}
 

@@ -73,7 +73,8 @@ func (o *Observation) otherAddress(m *Member) string {
 	at = slices.DeleteFunc(at, ipaddress.IsLoopback)
 
 	named := func(host string) bool { return slices.Contains(etcdclient.Hosts(m.PeerURLs...), host) }
-	if m.Status == nil || len(at) == 0 || onlyLoopback(m.PeerURLs) || slices.ContainsFunc(at, named) {
+	answersRemotely := m.Status != nil && len(at) > 0
+	if !answersRemotely || onlyLoopback(m.PeerURLs) || slices.ContainsFunc(at, named) {
 		return ""
 	}
 	return at[0]

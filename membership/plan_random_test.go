@@ -32,8 +32,9 @@ func newWish(d *rand.Rand) wish {
 		line := fmt.Sprintf("m%d%s", host, zones[d.IntN(len(zones))])
 		wanted, listed := d.IntN(3) == 0, i <= voters
 		words := ""
+		isFollower := i > 0 && i < voters
 		switch {
-		case i < voters && i > 0 && down > 0 && d.IntN(3) == 0:
+		case isFollower && down > 0 && d.IntN(3) == 0:
 			words, down = []string{" stopped", " paused", " corrupt", " lagging"}[d.IntN(4)], down-1
 		case i == 0:
 			words = " leader"
@@ -56,10 +57,11 @@ func newWish(d *rand.Rand) wish {
 			at = host + 20
 		}
 		target = append(target, fmt.Sprintf("m%d %d%s", host, at, zones[d.IntN(len(zones))]))
-		if at == host && i < voters && i > 0 && words != "" {
+		if at == host && isFollower && words != "" {
 			w.downWanted = true
 		}
-		if at == host && listed && (strings.Contains(words, "learner stopped") || strings.Contains(words, "learner lagging")) {
+		stuckLearner := strings.Contains(words, "learner stopped") || strings.Contains(words, "learner lagging")
+		if at == host && listed && stuckLearner {
 			w.waitsForever = true
 		}
 	}

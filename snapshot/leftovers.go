@@ -70,8 +70,8 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 // back to the local clock. If the local clock is a day ahead, the prune may mistake a running upload for a leftover and delete
 // its data. At worst, that upload fails.
 func isUnwritable(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
+	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return isFull || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
 }
 
 // leftoverChecks returns the objects that an interrupted storage check has left.

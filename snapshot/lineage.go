@@ -133,7 +133,8 @@ func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {
 	trusted := lastTrusted(recent)
 	suspicious := lastSuspicious(recent)
 
-	if trusted != nil && continues(trusted, s) && (suspicious == nil || suspicious.Revision < trusted.Revision/2) {
+	continuesTrusted := trusted != nil && continues(trusted, s)
+	if continuesTrusted && (suspicious == nil || suspicious.Revision < trusted.Revision/2) {
 		return trusted.Cluster.Lineage
 	}
 	if suspicious != nil && continues(suspicious, s) {
@@ -145,7 +146,8 @@ func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {
 // continues reports whether a member's status s has reached the raft term, raft index and revision of backup b. The revision is
 // not compared if the member has not yet applied its raft log up to the backup's index.
 func continues(b *Backup, s *pb.StatusResponse) bool {
-	return s.RaftTerm >= b.RaftTerm && s.RaftIndex >= b.RaftIndex && (s.RaftAppliedIndex < b.RaftIndex || s.Header.Revision >= b.Revision)
+	reachedInLog := s.RaftTerm >= b.RaftTerm && s.RaftIndex >= b.RaftIndex
+	return reachedInLog && (s.RaftAppliedIndex < b.RaftIndex || s.Header.Revision >= b.Revision)
 }
 
 // SameLife reports whether b belongs to the lineage of the live cluster with status s,

@@ -182,7 +182,7 @@ func (m *Manifest) check(id string) error {
 		m.Stored.Name != dataName(m.format()):
 		return fail.Verificationf("the backup's manifest is invalid: its compression (%q) or encryption format is unknown, "+
 			"or does not match the name of the data file, %q", m.Compression, m.Stored.Name)
-	case len(m.DB.SHA256) != 2*dbfile.DigestSize || len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0 || m.Stored.Size <= 0:
+	case len(m.DB.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0, len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.Stored.Size <= 0:
 		return fail.Verificationf("manifest has incomplete checksums")
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
 		return fail.Verificationf("the manifest is invalid: its archive of host files, %q, has the wrong name or is not encrypted",

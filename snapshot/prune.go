@@ -204,7 +204,8 @@ func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, er
 
 	for _, p := range problems {
 		at, ok := idTime(p.ID)
-		if ok && p.Lineage != newest.Cluster.Lineage && at.After(newest.Started) && !at.After(now) {
+		isNewer := ok && at.After(newest.Started) && !at.After(now)
+		if isNewer && p.Lineage != newest.Cluster.Lineage {
 			return "", fail.WithHint(fmt.Errorf(
 				"cannot determine the cluster's newest lineage (a restore starts a new lineage). It may be %s, but backup %s of %s cannot be read: %w",
 				p.Lineage, p.ID, p.Lineage, p.Err),

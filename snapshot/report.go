@@ -44,7 +44,8 @@ func (r *Report) isFull() bool { return r.Kind == ReportRehearsal || r.Reached(R
 // damaged reports or host files.
 func (r *Report) Sound() bool {
 	return r.Passed || !slices.ContainsFunc(r.Checks, func(c Check) bool {
-		return c.Verdict == Mismatch && c.Name != RungLive && c.Name != RungReports && c.Name != RungFiles
+		ignored := c.Name == RungLive || c.Name == RungReports || c.Name == RungFiles
+		return c.Verdict == Mismatch && !ignored
 	})
 }
 

@@ -84,7 +84,9 @@ func (o *SaveOptions) checkAndSetDefaults() error {
 	}
 	// Reject invalid cluster names, because a backup stored under such a name would never appear in a list of backups.
 	for _, c := range o.Catalogs {
-		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
+		isDots := c.Cluster == "." || c.Cluster == ".."
+		badName := c.Cluster == "" || isDots || strings.Contains(c.Cluster, "/")
+		if c.Store == nil || badName {
 			return fail.Usagef("a backup needs a store and a cluster name; the name must be a valid directory name without slashes, got %q",
 				c.Cluster)
 		}

@@ -69,7 +69,9 @@ func TestManifestOfASealedBackup(t *testing.T) {
 			switch r := test.options.Recipients; {
 			case r == nil && b.Encryption != nil:
 				t.Errorf("encryption %+v", b.Encryption)
-			case r != nil && (b.Encryption == nil || b.Encryption.Format != "age" || !slices.Equal(b.Encryption.Recipients, r.Fingerprints())):
+			case r != nil && (b.Encryption == nil || b.Encryption.Format != "age"):
+				t.Errorf("encryption %+v, want age", b.Encryption)
+			case r != nil && !slices.Equal(b.Encryption.Recipients, r.Fingerprints()):
 				t.Errorf("encryption %+v, want that for %q", b.Encryption, r.Fingerprints())
 			case r != nil && !strings.Contains(saved.Check.Detail, "without decrypting"):
 				t.Errorf("an object without an identity was opened: %+v", saved.Check)

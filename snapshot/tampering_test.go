@@ -128,7 +128,9 @@ func (v *vault) wantNoticed(t *testing.T, store storage.Store, d tampering) {
 	switch {
 	case said == nil:
 		t.Errorf("%s: the change is not reported", d.name)
-	case d.records && (len(checks) == 0 || checks[0].Name != snapshot.RungReports || checks[0].Verdict != snapshot.Mismatch):
+	case d.records && len(checks) == 0:
+		t.Errorf("%s: no checks", d.name)
+	case d.records && (checks[0].Name != snapshot.RungReports || checks[0].Verdict != snapshot.Mismatch):
 		t.Errorf("%s: checks %+v", d.name, checks)
 	}
 }

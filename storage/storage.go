@@ -167,7 +167,9 @@ func CheckKey(key string) error {
 func CheckElement(element string) error {
 	ok := element != "" && len(element) <= 255 && element[0] != '.'
 	for _, c := range []byte(element) {
-		ok = ok && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("._-", c) >= 0)
+		isLower, isUpper, isDigit := 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
+		isAlphanumeric := isLower || isUpper || isDigit
+		ok = ok && (isAlphanumeric || strings.IndexByte("._-", c) >= 0)
 	}
 	if !ok {
 		return ErrInvalidKey

@@ -48,7 +48,8 @@ var Forever = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 // the key, oldest first.
 func (v Version) IsShown(all []Version) bool {
 	newest := all[len(all)-1]
-	return v.Current || newest.Current && newest.ETag == v.ETag && newest.Size == v.Size
+	sameAsCurrent := newest.Current && newest.ETag == v.ETag && newest.Size == v.Size
+	return v.Current || sameAsCurrent
 }
 
 // LockExtender is a Store that can renew locks.

@@ -143,7 +143,9 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 	seen := make(seenNames)
 	var all []Cluster
 	for i, m := range own {
-		if m.unreadable && len(m.entries) == 0 || r.scope != nil && !r.scope.clusters[i] {
+		nothingRead := m.unreadable && len(m.entries) == 0
+		outOfScope := r.scope != nil && !r.scope.clusters[i]
+		if nothingRead || outOfScope {
 			continue
 		}
 

@@ -71,7 +71,10 @@ func (r *reader) checkHTTP(address *Secret, purpose string) {
 
 func isHTTP(text string) bool {
 	u, err := url.Parse(text)
-	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != ""
+	if err != nil {
+		return false
+	}
+	return (u.Scheme == "https" || u.Scheme == "http") && u.Host != ""
 }
 
 // checkHeader validates a webhook header. Its errors never quote the value, which may be a secret.

@@ -143,7 +143,9 @@ func TestInvalidDurations(t *testing.T) {
 		switch err := election.Check(c.lease, c.renew, c.retry); {
 		case c.why == "" && err != nil:
 			t.Errorf("%s, %s, %s: %v", c.lease, c.renew, c.retry, err)
-		case c.why != "" && (err == nil || err.Error() != c.why || !errors.Is(err, fail.ErrUsage)):
+		case c.why != "" && !errors.Is(err, fail.ErrUsage):
+			t.Errorf("%s, %s, %s: %v, want a usage error", c.lease, c.renew, c.retry, err)
+		case c.why != "" && err.Error() != c.why:
 			t.Errorf("%s, %s, %s: %v, want %s", c.lease, c.renew, c.retry, err, c.why)
 		}
 	}

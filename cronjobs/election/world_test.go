@@ -79,11 +79,15 @@ func (w *world) begin(t *term) {
 		}
 		// Two instances that started after the alarm cannot know of each other if one of them has no voter on
 		// its host.
-		if t.unknown && other.unknown && (!w.beside(t) || !w.beside(other)) {
+		bothUnknown := t.unknown && other.unknown
+		if bothUnknown && (!w.beside(t) || !w.beside(other)) {
 			other.doubled, t.doubled = true, true
 		}
-		doubled := t.doubled && other.doubled && t.unlocked && other.unlocked
-		if !doubled && !other.excused && !other.unaware && !t.unaware && (!other.lazy || !other.ended()) {
+		bothUnlocked := t.unlocked && other.unlocked
+		doubled := t.doubled && other.doubled && bothUnlocked
+		excused := other.excused || other.unaware || t.unaware
+		endedLazily := other.lazy && other.ended()
+		if !doubled && !excused && !endedLazily {
 			w.fault("%s begins a term while %s is active", t.host.self.Name, other.host.self.Name)
 		}
 	}
@@ -99,8 +103,10 @@ func (w *world) begin(t *term) {
 // without having seen the alarm: it knew the previous holder, and the alarm began and ended between two of
 // its requests.
 func (w *world) crossed(without, under *term) bool {
-	return without.unlocked && !under.unlocked && !under.host.saw.IsZero() && under.host.saw.Before(w.alarmEnd) &&
-		!under.host.alarmed && !w.alarm && time.Since(w.alarmEnd) < retry+2*requestTime
+	missedAlarm := !under.host.saw.IsZero() && under.host.saw.Before(w.alarmEnd) && !under.host.alarmed
+	justEnded := !w.alarm && time.Since(w.alarmEnd) < retry+2*requestTime
+	oneHasLock := without.unlocked && !under.unlocked
+	return oneHasLock && missedAlarm && justEnded
 }
 
 func (w *world) beside(t *term) bool { return slices.Contains(w.voters, t.member) }

@@ -175,7 +175,10 @@ func (c *storeCapture) findNewLineage(ctx context.Context, live *snapshot.Member
 	}))
 
 	for _, b := range newest { // stores that failed are ignored
-		if b != nil && (after == nil || b.Cluster.Lineage != after.Cluster.Lineage && b.Started.After(after.Started)) {
+		if b == nil {
+			continue
+		}
+		if after == nil || b.Cluster.Lineage != after.Cluster.Lineage && b.Started.After(after.Started) {
 			return b.Cluster.Lineage
 		}
 	}

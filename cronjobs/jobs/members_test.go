@@ -200,7 +200,9 @@ func TestOnlyEndpointIsCutOff(t *testing.T) {
 		w.config.Endpoints = []string{serveMember(t, m)}
 		summary, err := w.do(jobname.Snapshot, w.slot())
 		switch {
-		case others == nil && (!errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "has no leader") || fail.Hint(err) == ""):
+		case others == nil && fail.Hint(err) == "":
+			t.Errorf("without the others: %v, want an error with a hint", err)
+		case others == nil && (!errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "has no leader")):
 			t.Errorf("without the others: %v", err)
 		case others != nil && (err != nil || !strings.Contains(summary, "in local, verified")):
 			t.Errorf("with the others: %q, %v", summary, err)

@@ -96,7 +96,8 @@ func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Nam
 	newest := all[len(all)-1]
 	r := new(status.Record)
 	err = v.ReadJobRecord(ctx, newest, r)
-	if err == nil && (r.Cluster != w.cluster.Name || r.Job != job || !r.Slot.Equal(newest.Slot)) {
+	matchesName := r.Cluster == w.cluster.Name && r.Job == job && r.Slot.Equal(newest.Slot)
+	if err == nil && !matchesName {
 		err = fail.Verificationf("the result of the %s job scheduled for %s is stored under the file name of another run", r.Job,
 			r.Slot.UTC().Format(time.RFC3339))
 	}

@@ -32,7 +32,8 @@ func Doubt(spec string) error {
 		number           int
 	}{{"minute", "each hour", "m", 60}, {"hour", "each day", "h", 24}} {
 		step, err := strconv.Atoi(strings.TrimPrefix(fields[i], "*/"))
-		if err != nil || step < 1 || !strings.HasPrefix(fields[i], "*/") || unit.number%step == 0 {
+		isStep := err == nil && step >= 1 && strings.HasPrefix(fields[i], "*/")
+		if !isStep || unit.number%step == 0 {
 			continue
 		}
 
@@ -54,7 +55,10 @@ func checkExtraStar(fields []string) error {
 	five := strings.Join(fields[:len(fields)-1], " ")
 	actual, err := Parse(six, time.UTC)
 	intended, fiveErr := Parse(five, time.UTC)
-	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
+	if err != nil || fiveErr != nil {
+		return nil
+	}
+	if fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
 		return nil
 	}
 

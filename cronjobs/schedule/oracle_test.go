@@ -67,7 +67,8 @@ func numbers(low, high, step int) [60]bool {
 
 // meant reports whether the schedule matches the time that a wall clock shows.
 func (s spec) meant(w time.Time) bool {
-	if !s.second[w.Second()] || !s.minute[w.Minute()] || !s.hour[w.Hour()] || !s.mon[int(w.Month())] {
+	atTime := s.second[w.Second()] && s.minute[w.Minute()] && s.hour[w.Hour()]
+	if !atTime || !s.mon[int(w.Month())] {
 		return false
 	}
 	dom, dow := s.dom[w.Day()], s.dow[int(w.Weekday())]

@@ -99,7 +99,9 @@ func checkFields(fields []string) error {
 	for i, p := range names {
 		parsed, err := p.parser.Parse(fields[i])
 		spec, ok := parsed.(*cron.SpecSchedule)
-		if err != nil || !ok || p.bits(spec) == 0 || strings.Contains(fields[i], "*-") || strings.Contains(fields[i], "?-") {
+		hasValues := err == nil && ok && p.bits(spec) != 0
+		rangeFromWildcard := strings.Contains(fields[i], "*-") || strings.Contains(fields[i], "?-")
+		if !hasValues || rangeFromWildcard {
 			return fail.WithHint(fmt.Errorf("its %s is %q", p.name, fields[i]),
 				"%s; you can also use *, lists (1,3), ranges (1-5) and steps (*/2)", p.want)
 		}

@@ -116,7 +116,7 @@ func (o *options) check(rest []string) (err error) {
 	switch {
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument %q", rest[0])
-	case o.small.keys < sharePart || o.usual.valueSize < 1 || o.large.valueSize < 1 || o.rounds < 1:
+	case o.small.keys < sharePart || min(o.usual.valueSize, o.large.valueSize) < 1 || o.rounds < 1:
 		return fmt.Errorf("-keys must be at least %d, and the other numbers at least 1", 4*sharePart)
 	case o.turn < time.Second:
 		return errors.New("-turn must be at least 1s")

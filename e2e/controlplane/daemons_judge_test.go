@@ -74,7 +74,8 @@ const tick = time.Millisecond
 func (j *judge) termOf(instance string, began time.Time) *term {
 	for _, t := range j.terms {
 		until := t.actedUntil()
-		if t.by.h.name == instance && !began.Before(t.from) && (until.IsZero() || began.Before(until.Add(tick))) {
+		during := !began.Before(t.from) && (until.IsZero() || began.Before(until.Add(tick)))
+		if t.by.h.name == instance && during {
 			return t
 		}
 	}

@@ -252,7 +252,8 @@ func (f *fleet) firstTerm(after time.Time, not *daemon) *term {
 	var first *term
 	for _, d := range f.daemons {
 		for _, t := range d.terms() {
-			if d != not && !t.from.Before(after.Truncate(time.Millisecond)) && (first == nil || t.from.Before(first.from)) {
+			earliest := first == nil || t.from.Before(first.from)
+			if d != not && !t.from.Before(after.Truncate(time.Millisecond)) && earliest {
 				first = t
 			}
 		}

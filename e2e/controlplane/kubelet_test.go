@@ -121,8 +121,8 @@ func (w *worker) set(want string) {
 // decoded (applyDefaults in pkg/kubelet/config of Kubernetes).
 func samePod(a, b string) bool {
 	var first, second any
-	return a == b || yaml.Unmarshal([]byte(a), &first) == nil && yaml.Unmarshal([]byte(b), &second) == nil &&
-		first != nil && reflect.DeepEqual(first, second)
+	decoded := yaml.Unmarshal([]byte(a), &first) == nil && yaml.Unmarshal([]byte(b), &second) == nil && first != nil
+	return a == b || decoded && reflect.DeepEqual(first, second)
 }
 
 func (w *worker) notify() {

@@ -179,7 +179,9 @@ func (s *site) answer(t *testing.T, h *host, method, path, body string) (code in
 		}
 		return wait.That(code < http.StatusInternalServerError && code != http.StatusTooManyRequests, "status %d: %s", code, answer)
 	})
-	if tries > 1 && (method == http.MethodPost && code == http.StatusConflict || method == http.MethodDelete && code == http.StatusNotFound) {
+	created := method == http.MethodPost && code == http.StatusConflict
+	deleted := method == http.MethodDelete && code == http.StatusNotFound
+	if tries > 1 && (created || deleted) {
 		return http.StatusOK, "" // only the answer to an earlier try was lost
 	}
 	return code, answer

@@ -56,7 +56,8 @@ func (s *soak) goWrong() {
 		delay := time.Duration(s.rnd.IntN(3000)) * time.Millisecond
 		lasts := time.Duration(500+s.rnd.IntN(2500)) * time.Millisecond
 		name, begin, heal := s.fault(kind)
-		if drawn[kind] || (kind == killDaemon || kind == endDaemon) && !s.early() {
+		stopsDaemon := kind == killDaemon || kind == endDaemon
+		if drawn[kind] || stopsDaemon && !s.early() {
 			continue
 		}
 		drawn[kind] = true

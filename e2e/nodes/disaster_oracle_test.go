@@ -119,7 +119,9 @@ func (d *disaster) checkEnd(done result) {
 // etcdHasLost reports whether an empty voter can have elected the member that fell behind, without any step of the recovery.
 func (d *disaster) etcdHasLost(w acknowledged, sameCluster bool) bool {
 	missed := !d.fellBehind.IsZero() && w.at.After(d.fellBehind)
-	return sameCluster && missed && d.emptyVoter && !regexp.MustCompile(`ok .*: start etcd`).MatchString(d.printed)
+	startedEtcd := regexp.MustCompile(`ok .*: start etcd`).MatchString(d.printed)
+	electedAlone := d.emptyVoter && !startedEtcd
+	return sameCluster && missed && electedAlone
 }
 
 // checkDeclared fails unless the last plan with a loss has declared that of a write.

@@ -147,7 +147,8 @@ func (h standbyHost) awaits(backup string, revision int64) (has int64) {
 	h.t.Helper()
 	h.cluster.until(fmt.Sprintf("the standby of %s has revision %d", h.name, revision), func() error {
 		s, err := replay.FindStandby(h.t.Context(), h.disk("/var/lib/etcd"))
-		if err != nil || s == nil || s.Backup != backup || s.Revision < revision {
+		reached := s != nil && s.Backup == backup && s.Revision >= revision
+		if err != nil || !reached {
 			return errors.Join(err, fmt.Errorf("it is %+v, expected backup %s", s, backup))
 		}
 		has = s.Revision

@@ -43,7 +43,8 @@ func (d damage) apply(random *rand.Rand, now, earlier disk) disk {
 
 	for range 1 + random.IntN(3) {
 		i := random.IntN(used) / blockSize
-		if len(written) > 0 && (d.kind == "old" || d.kind == "torn" || random.IntN(2) == 0) {
+		needsWritten := d.kind == "old" || d.kind == "torn"
+		if len(written) > 0 && (needsWritten || random.IntN(2) == 0) {
 			i = pick(random, written)
 		}
 		switch at := random.IntN(len(blocks[i])); d.kind {

@@ -233,7 +233,8 @@ func (c *trial) isAnnounced(plan *salvage.Plan) func(string) bool {
 	return func(key string) bool {
 		last := final[key].GetModRevision()
 		isMissing := slices.ContainsFunc(plan.Missing, func(r salvage.Revisions) bool { return r.First <= last && last <= r.Last })
-		return isMissing || last > plan.Revision || slices.Contains(plan.Guessed, key) || slices.Contains(plan.Doubtful, key)
+		isNamed := slices.Contains(plan.Guessed, key) || slices.Contains(plan.Doubtful, key)
+		return isMissing || last > plan.Revision || isNamed
 	}
 }
 

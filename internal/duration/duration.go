@@ -38,7 +38,8 @@ func Parse(text string) (time.Duration, error) {
 	}
 
 	d, err := time.ParseDuration(rest)
-	if err != nil || rest[0] == '-' || rest[0] == '+' || d > math.MaxInt64-total {
+	signed := strings.HasPrefix(rest, "-") || strings.HasPrefix(rest, "+")
+	if err != nil || signed || d > math.MaxInt64-total {
 		return 0, errInvalid
 	}
 	return total + d, nil

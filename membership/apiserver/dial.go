@@ -157,7 +157,10 @@ func queryMemberID(ctx context.Context, dialer Dialer, server string, clusterID 
 	var id uint64
 	for i := range identityQueries {
 		answer, err := dialer.Ask(ctx, server)
-		if err != nil || answer.ClusterID != clusterID || i > 0 && answer.MemberID != id {
+		if err != nil || answer.ClusterID != clusterID {
+			return 0, false
+		}
+		if i > 0 && answer.MemberID != id {
 			return 0, false
 		}
 		id = answer.MemberID

@@ -47,7 +47,11 @@ func (j *judgement) target(marks bool) string {
 	var all []string
 	for _, m := range j.n.members {
 		_, marked := j.n.marks[m.ID]
-		if m.Name == "" || m.Learner || marked && marks || !m.Healthy && !slices.Contains(listed, m.ClientURLs[0]) {
+		if m.Name == "" || m.Learner {
+			continue
+		}
+		withdrawn := marked && marks
+		if withdrawn || !m.Healthy && !slices.Contains(listed, m.ClientURLs[0]) {
 			continue
 		}
 		all = append(all, m.ClientURLs[0])

@@ -72,7 +72,9 @@ func (e Endpoint) HostPort() string { return net.JoinHostPort(e.Address, strconv
 
 // Called reports whether host is the name or an address of the apiserver's host.
 func (e Endpoint) Called(host string) bool {
-	if host == e.Address && host != "" || e.Report != nil && strings.EqualFold(host, e.Report.Host) {
+	isAddress := host == e.Address && host != ""
+	isName := e.Report != nil && strings.EqualFold(host, e.Report.Host)
+	if isAddress || isName {
 		return true
 	}
 
@@ -133,6 +135,7 @@ func Unconfirmed(endpoints []Endpoint, clusterID uint64, mark Withdrawal, excuse
 // apiserver's pod or a report made after the withdrawal. A report that lists no members proves nothing.
 func (e Endpoint) confirms(clusterID uint64, mark Withdrawal) bool {
 	return slices.ContainsFunc([]*Report{e.Report, e.pod}, func(r *Report) bool {
-		return r != nil && r.Revision >= mark.Revision && r.ClusterID == clusterID && len(r.Members) > 0 && !slices.Contains(r.Members, mark.ID)
+		isCurrent := r != nil && r.Revision >= mark.Revision && r.ClusterID == clusterID
+		return isCurrent && len(r.Members) > 0 && !slices.Contains(r.Members, mark.ID)
 	})
 }

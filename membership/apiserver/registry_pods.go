@@ -42,7 +42,8 @@ func (r *EtcdRegistry) addPods(ctx context.Context, endpoints []Endpoint) {
 		report, port := podReport(kv, m)
 		for i := range endpoints {
 			e := &endpoints[i]
-			if report == nil || !(Endpoint{Report: report}).Called(e.Address) || e.Port != 0 && strconv.Itoa(e.Port) != port {
+			otherPort := e.Port != 0 && strconv.Itoa(e.Port) != port
+			if report == nil || !(Endpoint{Report: report}).Called(e.Address) || otherPort {
 				continue
 			}
 

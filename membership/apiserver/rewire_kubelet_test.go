@@ -26,7 +26,8 @@ func (n *node) pass(d time.Duration) {
 		if n.answers() != nil {
 			n.Downtime++
 		}
-		if n.busy != nil && (len(n.Running) != 1 || !n.Running[0].Ends.IsZero() || n.Clock.Before(n.Running[0].Ready)) {
+		settled := len(n.Running) == 1 && n.Running[0].Ends.IsZero() && !n.Clock.Before(n.Running[0].Ready)
+		if n.busy != nil && !settled {
 			n.busy[n.Clock.Unix()] = true
 		}
 	}

@@ -109,7 +109,8 @@ func TestProcessThatExitsAfterReadinessDoesNotCompleteTheChange(t *testing.T) {
 	n := newNode(t, three)
 	crashed := 0
 	n.point = func(n *node, point string) {
-		if point == "ready" && crashed == 0 && n.answers() == nil && slices.Equal(serversOf(n.Running[0].Process), five) {
+		mayCrash := point == "ready" && crashed == 0
+		if mayCrash && n.answers() == nil && slices.Equal(serversOf(n.Running[0].Process), five) {
 			crashed = n.Running[0].PID
 		} else if point == "processes" && crashed == n.Running[0].PID {
 			n.Running = nil

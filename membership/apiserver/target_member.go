@@ -30,7 +30,9 @@ func (t target) membersAt(server string) []*Member {
 
 	var down []*Member
 	for i := range t.Members {
-		if m := &t.Members[i]; !m.Healthy && !m.Learner && m.Name != "" && !listed[m.ID] {
+		m := &t.Members[i]
+		isStartedVoter := !m.Learner && m.Name != ""
+		if isStartedVoter && !m.Healthy && !listed[m.ID] {
 			down = append(down, m)
 		}
 	}

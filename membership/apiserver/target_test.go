@@ -234,9 +234,11 @@ func wrong(w Wish, c Choice) string {
 			continue // usable or not depending on the host; TestChoose has the cases
 		case listed == left:
 			return m.Label() + " is both in the list and left out, or neither"
-		case listed && (m.Learner || m.Withdrawn || m.Name == ""):
+		case !listed:
+			continue
+		case m.Learner || m.Withdrawn || m.Name == "":
 			return m.Label() + " must not be in the list"
-		case listed && !m.Healthy && !slices.Contains(w.Current, m.ClientURLs[0]) && !slices.Equal(w.Current, []string{here}):
+		case !m.Healthy && !slices.Contains(w.Current, m.ClientURLs[0]) && !slices.Equal(w.Current, []string{here}):
 			return m.Label() + " was added and is not healthy"
 		}
 	}

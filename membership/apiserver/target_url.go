@@ -43,7 +43,8 @@ func (s server) String() string {
 // isLoopback reports whether the URL works only on the server's own host.
 func (s server) isLoopback() bool {
 	addr, err := netip.ParseAddr(s.host)
-	return s.host == "localhost" || err == nil && (addr.IsLoopback() || addr.IsUnspecified())
+	isLocalIP := err == nil && (addr.IsLoopback() || addr.IsUnspecified())
+	return s.host == "localhost" || isLocalIP
 }
 
 // hasDNSName reports whether the URL's host is a name rather than an IP address.

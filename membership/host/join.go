@@ -83,10 +83,11 @@ func withData(s Seen) Decision {
 	m := s.Cluster.Member(quorum.ID(s.Owner.Member))
 	own := s.Owner.Cluster == o.ClusterID
 
+	answers := m != nil && !m.Ghost && m.Status != nil
 	switch {
 	case s.Owner == datadir.Owner{}:
 		return Decision{Action: Refuse, Why: "are damaged"}
-	case own && m != nil && !m.Ghost && m.Status != nil:
+	case own && answers:
 		if m.Learner {
 			return Decision{Action: Join, Why: m.Label() + " does not vote yet"}
 		}
@@ -121,7 +122,8 @@ func (s Seen) isAhead() bool {
 		}
 	}
 
-	return s.Revision > newest || s.Owner.Cluster == s.Cluster.ClusterID && len(listed) == 1 && len(s.Members) > 1
+	shrankToOne := s.Owner.Cluster == s.Cluster.ClusterID && len(listed) == 1 && len(s.Members) > 1
+	return s.Revision > newest || shrankToOne
 }
 
 // hasBootstrapped reports whether member m seems to have bootstrapped a new cluster: an etcd answers with m's cluster ID

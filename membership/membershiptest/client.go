@@ -84,7 +84,8 @@ func (c *Cluster) at(endpoint string) *node {
 		if n.answersAs != nil {
 			return n.answersAs
 		}
-		if n.runs && !n.unreachable && (found == nil || n.listed) {
+		answers := n.runs && !n.unreachable
+		if answers && (found == nil || n.listed) {
 			found = n
 		}
 	}

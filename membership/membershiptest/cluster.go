@@ -141,7 +141,8 @@ func (c *Cluster) settle() {
 
 // elect keeps the leader while it has quorum, or chooses a new one.
 func (c *Cluster) elect() {
-	if c.leader != nil && c.leader.listed && c.leader.works() && c.quorate(c.leader.side) {
+	leaderWorks := c.leader != nil && c.leader.listed && c.leader.works()
+	if leaderWorks && c.quorate(c.leader.side) {
 		return
 	}
 	c.leader = nil

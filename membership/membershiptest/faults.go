@@ -21,7 +21,8 @@ func (c *Cluster) with(name string, f func(n *node)) {
 func (c *Cluster) find(name string) *node {
 	var found *node
 	for _, n := range c.nodes {
-		if (n.name == name || n.id.String() == name) && (found == nil || n.listed) {
+		matches := n.name == name || n.id.String() == name
+		if matches && (found == nil || n.listed) {
 			found = n
 		}
 	}

@@ -102,7 +102,8 @@ func isLeader(c *change) bool     { return c.Leader == c.step.ID }
 
 func noLeader(c *change) bool {
 	leader, found := c.Member(c.Leader)
-	return c.Leader == 0 || !found || leader.Learner || !leader.Answers
+	canLead := found && !leader.Learner && leader.Answers
+	return c.Leader == 0 || !canLead
 }
 
 func corruptLeader(c *change) bool {

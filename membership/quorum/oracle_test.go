@@ -215,7 +215,8 @@ func played(s State, step Step) State {
 	if step.Kind == AddLearner {
 		out.Members = append(out.Members, Member{ID: step.ID, Learner: true})
 	}
-	if step.Kind == Heal && step.ID != stranger && out.Leader == 0 && majorityOf(out.Members, writes) {
+	healed := step.Kind == Heal && step.ID != stranger
+	if healed && out.Leader == 0 && majorityOf(out.Members, writes) {
 		out.Leader = elected(out.Members)
 	}
 	return out

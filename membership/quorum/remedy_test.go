@@ -159,7 +159,11 @@ func legs(s State, adding bool) []Step {
 	for _, m := range s.Members {
 		for _, kind := range []Kind{Promote, Remove, MoveLeader, Heal} {
 			step := Step{kind, m.ID}
-			if kind == Heal && !writes(m) || kind != Heal && oracle(s, step) == "" && (kind != Remove || !serves(m)) {
+			useful := !writes(m)
+			if kind != Heal {
+				useful = oracle(s, step) == "" && (kind != Remove || !serves(m))
+			}
+			if useful {
 				out = append(out, step)
 			}
 		}
@@ -172,8 +176,8 @@ func legs(s State, adding bool) []Step {
 
 func shortest(all map[place]route, step Step) (best route, found bool) {
 	for _, r := range all {
-		if oracle(r.end, step) == "" &&
-			(!found || r.length < best.length || r.length == best.length && r.heals < best.heals) {
+		shorter := r.length < best.length || r.length == best.length && r.heals < best.heals
+		if oracle(r.end, step) == "" && (!found || shorter) {
 			best, found = r, true
 		}
 	}

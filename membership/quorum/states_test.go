@@ -17,7 +17,10 @@ var every = func() (all []Member) {
 // possible has the combinations that an observer can see: a member that answers has started, one that has
 // caught up has answered, and only a started member can be corrupt.
 var possible = slices.DeleteFunc(slices.Clone(every), func(m Member) bool {
-	return m.Answers && !m.Started || m.CaughtUp && !m.Answers || m.Corrupt && !m.Started
+	if !m.Started && (m.Answers || m.Corrupt) {
+		return true
+	}
+	return m.CaughtUp && !m.Answers
 })
 
 // multisets yields all ways to take n of k kinds, as indices in ascending order.
@@ -107,8 +110,10 @@ func (s State) likeAnEarlierOne(i int) bool {
 	m := &s.Members[i]
 	for j := range i {
 		other := &s.Members[j]
-		if m.ID != s.Leader && other.ID != s.Leader && m.Learner == other.Learner && m.Started == other.Started &&
-			m.Answers == other.Answers && m.CaughtUp == other.CaughtUp && m.Corrupt == other.Corrupt {
+		neitherLeads := m.ID != s.Leader && other.ID != s.Leader
+		sameRole := m.Learner == other.Learner && m.Started == other.Started
+		sameHealth := m.Answers == other.Answers && m.CaughtUp == other.CaughtUp && m.Corrupt == other.Corrupt
+		if neitherLeads && sameRole && sameHealth {
 			return true
 		}
 	}

@@ -34,7 +34,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 2 && (os.Args[1] == memberCommand || os.Args[1] == silentCommand || os.Args[1] == apiserverCommand) {
+	if len(os.Args) > 2 && slices.Contains([]string{memberCommand, silentCommand, apiserverCommand}, os.Args[1]) {
 		must.Do(os.WriteFile(filepath.Join(os.Args[2], strconv.Itoa(os.Getpid())), nil, 0o600))
 		if os.Args[1] == memberCommand {
 			etcdmain.Main(append([]string{"etcd"}, os.Args[3:]...))

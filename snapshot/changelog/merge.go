@@ -103,7 +103,8 @@ func groups(objects []*object, newest int64) (all [][]*object) {
 		objects = objects[n:]
 
 		grows := n < MergeAtOnce && len(objects) > 0 && objects[0].level() < level
-		if group[n-1].to <= newest && !grows && (level == 0 || level == 1 && n > 1) {
+		worthMerging := level == 0 || level == 1 && n > 1
+		if group[n-1].to <= newest && !grows && worthMerging {
 			all = append(all, group)
 		}
 	}

@@ -27,7 +27,8 @@ func (f *File) ForEachLiveAt(ctx context.Context, revision int64, fn func(Record
 	return f.forEachUntil(ctx, 0, revision, func(r Record) error {
 		main, deleted, changed := newest.newest(r.Key)
 		// Skip deleted keys and superseded records. A put and the key's deletion can share one revision.
-		if r.Tombstone || changed && (deleted || main != r.Main) {
+		superseded := changed && (deleted || main != r.Main)
+		if r.Tombstone || superseded {
 			return nil
 		}
 		return fn(r)

@@ -31,7 +31,8 @@ func (r Record) IsBump() bool { return !r.Tombstone && len(r.Key) == 0 && r.isBa
 
 // isBare reports whether only the key is set, as in a tombstone.
 func (r Record) isBare() bool {
-	return len(r.Value) == 0 && r.CreateRevision == 0 && r.ModRevision == 0 && r.Version == 0 && r.Lease == 0
+	noHistory := r.CreateRevision == 0 && r.ModRevision == 0 && r.Version == 0
+	return len(r.Value) == 0 && noHistory && r.Lease == 0
 }
 
 // ParseRecord parses an entry of the key bucket. The record's Key and Value point into the value argument. It returns a
@@ -57,7 +58,8 @@ func parseRevision(key []byte) (Record, error) {
 	r.Sub = int64(binary.BigEndian.Uint64(key[9:]))
 	r.Tombstone = len(key) == tombstoneLen
 
-	if key[8] != '_' || r.Main < 0 || r.Sub < 0 || r.Tombstone && key[revisionLen] != 't' {
+	badMarks := key[8] != '_' || r.Tombstone && key[revisionLen] != 't'
+	if badMarks || r.Main < 0 || r.Sub < 0 {
 		return r, corruptRecord("%x is not a revision key", key)
 	}
 	return r, nil

@@ -27,8 +27,9 @@ func revisionKey(main, sub int64, tombstone bool) []byte {
 
 // sameFields compares a record with the value that etcd's protobuf code decodes.
 func sameFields(r dbfile.Record, kv *mvccpb.KeyValue) bool {
-	return bytes.Equal(r.Key, kv.Key) && bytes.Equal(r.Value, kv.Value) && r.CreateRevision == kv.CreateRevision &&
-		r.ModRevision == kv.ModRevision && r.Version == kv.Version && r.Lease == kv.Lease
+	sameContent := bytes.Equal(r.Key, kv.Key) && bytes.Equal(r.Value, kv.Value)
+	sameHistory := r.CreateRevision == kv.CreateRevision && r.ModRevision == kv.ModRevision && r.Version == kv.Version
+	return sameContent && sameHistory && r.Lease == kv.Lease
 }
 
 func TestParseRecordReadsWhatEtcdWrites(t *testing.T) {

@@ -35,7 +35,8 @@ func (f *File) leaves(ctx context.Context) iter.Seq[page] {
 		r := f.newPageReader(ctx)
 		for id := pageID(2); id < f.meta.pages && r.stopReason() == nil; id++ {
 			p, err := r.read(span{id, id + f.readAhead()}, 0)
-			if err == nil && p.isLeaf() && p.count > 0 && !yield(p) {
+			hasEntries := err == nil && p.isLeaf() && p.count > 0
+			if hasEntries && !yield(p) {
 				return
 			}
 		}

@@ -27,7 +27,8 @@ func NewSelector(argument, namespace string) (Selector, error) {
 	}
 
 	word, name, named := strings.Cut(argument, "/")
-	if word == "" || named && name == "" || strings.Contains(name, "/") {
+	badName := named && name == "" || strings.Contains(name, "/")
+	if word == "" || badName {
 		return s, fmt.Errorf("%q is not TYPE or TYPE/NAME", argument)
 	}
 
@@ -67,8 +68,12 @@ func (s Selector) Selects(id ID) bool {
 	if s.resources == nil {
 		return s.namespace == "" || id.Namespace == s.namespace || id == namespaceID(s.namespace)
 	}
-	return slices.Contains(s.resources, id.Resource) && (s.group == anyGroup || s.group == id.Group) &&
-		(s.name == "" || s.name == id.Name) && (s.namespace == "" || s.namespace == id.Namespace || s.name != "" && id.Namespace == "")
+
+	matchesType := slices.Contains(s.resources, id.Resource) && (s.group == anyGroup || s.group == id.Group)
+	matchesName := s.name == "" || s.name == id.Name
+	namedClusterWide := s.name != "" && id.Namespace == ""
+	matchesNamespace := s.namespace == "" || s.namespace == id.Namespace || namedClusterWide
+	return matchesType && matchesName && matchesNamespace
 }
 
 func namespaceID(name string) ID { return ID{Type: Type{Resource: "namespaces"}, Name: name} }

@@ -101,7 +101,9 @@ func dropSkewedLeases(points []point) []point {
 	votes := make(map[int]int)
 	for _, p := range points {
 		from, to := order.Time(p.revision)
-		if !from.IsZero() && p.time.Before(from.Add(-skew)) || !to.IsZero() && p.time.After(to.Add(skew)) {
+		tooEarly := !from.IsZero() && p.time.Before(from.Add(-skew))
+		tooLate := !to.IsZero() && p.time.After(to.Add(skew))
+		if tooEarly || tooLate {
 			votes[p.lease]--
 		} else {
 			votes[p.lease]++

@@ -85,7 +85,8 @@ func TestPruneKeepsRecoveryPointsRestorable(t *testing.T) {
 		for at := hourOf(hours - 1).Add(-policy.Moments); at.Before(hourOf(hours)); at = at.Add(time.Minute) {
 			has := func(since time.Time) func(retention.Backup) bool {
 				return func(b retention.Backup) bool {
-					return b.Started.Equal(at) || !b.Started.Before(since) && b.Started.Before(at) && !b.LogUntil.Before(at)
+					replays := !b.Started.Before(since) && b.Started.Before(at) && !b.LogUntil.Before(at)
+					return b.Started.Equal(at) || replays
 				}
 			}
 			if slices.ContainsFunc(before, has(time.Time{})) && !slices.ContainsFunc(after, has(logSince)) {

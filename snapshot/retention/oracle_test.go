@@ -36,7 +36,8 @@ func asTheOracleSays(h history, _ dice) error {
 
 	for _, d := range plan {
 		o := oracle{h, d.Backup}
-		keep := o.protected() || o.neededUntilBetter() || o.covered() || o.amongLast()
+		needed := o.protected() || o.neededUntilBetter() || o.covered()
+		keep := needed || o.amongLast()
 		for _, r := range rules {
 			want := o.newestOfPeriod(r.number, r.period)
 			got := slices.ContainsFunc(d.Reasons, func(s string) bool { return strings.HasPrefix(s, r.name+" ") })
@@ -96,7 +97,8 @@ func (o oracle) first(like func(retention.Backup) bool) bool {
 
 func (o oracle) protected() bool {
 	b := o.b
-	if b.Held || b.Locked != "" || b.Started.IsZero() || b.Started.After(o.now) {
+	ageUnknown := b.Started.IsZero() || b.Started.After(o.now)
+	if b.Held || b.Locked != "" || ageUnknown {
 		return true
 	}
 	for _, merit := range []func(retention.Backup) bool{

@@ -35,7 +35,9 @@ func parseConnection(text string) (connection, error) {
 
 	c := connection{endpoint: fields["blobendpoint"], key: fields["accountkey"], sas: fields["sharedaccesssignature"]}
 	c.account = cmp.Or(fields["accountname"], accountOf(c.endpoint))
-	if c.account == "" && c.endpoint == "" || c.account != "" && !accountName.MatchString(c.account) {
+	missing := c.account == "" && c.endpoint == ""
+	invalid := c.account != "" && !accountName.MatchString(c.account)
+	if missing || invalid {
 		return connection{}, fail.WithHint(fail.Usagef("the connection string has no valid AccountName or BlobEndpoint"),
 			"get the string from az storage account show-connection-string, and quote it in the shell, because it contains semicolons")
 	}

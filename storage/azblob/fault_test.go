@@ -183,7 +183,8 @@ func cancelledPut(t *testing.T, server *azblobtest.Server) {
 						t.Errorf("put: %v; want %v", err, context.Canceled)
 					}
 					proxy.Wait()
-					if s := open(t, server.URL(prefix)); lasts && (step == create || step == commit || step == confirm) {
+					committed := step == create || step == commit || step == confirm
+					if s := open(t, server.URL(prefix)); lasts && committed {
 						holds(t, s, p.content)
 					} else {
 						empty(t, s)

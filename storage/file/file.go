@@ -54,7 +54,9 @@ var Kind = storage.Kind{
 
 // directory returns the absolute path in a file URL.
 func directory(u *url.URL) (string, error) {
-	if u.Host != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path == "" {
+	hasAuthority := u.Host != "" || u.User != nil
+	hasSuffix := u.RawQuery != "" || u.Fragment != ""
+	if hasAuthority || hasSuffix || u.Path == "" {
 		return "", errors.New("a directory store must have the form file:///path or /path")
 	}
 	return filepath.Abs(u.Path)

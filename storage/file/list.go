@@ -94,7 +94,8 @@ const tempSuffix = ".tmp"
 func isTemp(name string) bool {
 	random, ok := strings.CutPrefix(name, ".")
 	random, okEnd := strings.CutSuffix(random, tempSuffix)
-	return ok && okEnd && len(random) == len("AAAAAAAAAAAAAAAAAAAAAAAAAA") && strings.Trim(random, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+	isRandom := len(random) == len("AAAAAAAAAAAAAAAAAAAAAAAAAA") && strings.Trim(random, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+	return ok && okEnd && isRandom
 }
 
 // removeTemp removes a temporary file, unless it changed since it was listed.

@@ -74,7 +74,9 @@ func sameKey(asked, key string) bool {
 	}
 
 	alias := strings.HasPrefix(asked, "alias/") || strings.Contains(asked, ":alias/")
-	return key != "" && (alias || key == asked || !isARN && (strings.HasSuffix(key, "/"+id) || strings.HasSuffix(key, ":"+id)))
+	endsWithID := !isARN && (strings.HasSuffix(key, "/"+id) || strings.HasSuffix(key, ":"+id))
+	matches := alias || key == asked || endsWithID
+	return key != "" && matches
 }
 
 func confirmLock(object *s3.HeadObjectOutput, mode types.ObjectLockMode, wanted time.Time) error {

@@ -135,7 +135,8 @@ func TestDamagedRequestIsRepeated(t *testing.T) {
 
 	conditional := false
 	proxy.Plan(s3test.Fault{Kind: s3test.None, Match: func(r *http.Request) bool {
-		conditional = conditional || create.match(r) && r.Header.Get("If-None-Match") == "*" && r.Header.Get("X-Amz-Checksum-Crc32") != ""
+		hasHeaders := r.Header.Get("If-None-Match") == "*" && r.Header.Get("X-Amz-Checksum-Crc32") != ""
+		conditional = conditional || create.match(r) && hasHeaders
 		return false
 	}})
 

@@ -33,6 +33,7 @@ func TestOpenWithFaults_long(t *testing.T) {
 				proxy := server.NewProxy(t)
 				proxy.Plan(s3test.Fault{Kind: kind, Match: get, Times: times})
 				is, err := read(proxy.Impatient(t.Context()), open(t, proxy.URL(bucket, prefix, "retries=3")), "object")
+				progresses := kind == s3test.ResetAnswer || kind == s3test.StallAnswer || kind == s3test.SlowAnswer
 				switch {
 				case kind == s3test.CorruptAnswer:
 					if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "CRC-32") {
@@ -44,7 +45,7 @@ func TestOpenWithFaults_long(t *testing.T) {
 					t.Errorf("read with %d faults: %v", times, err)
 				case err != nil && !errors.Is(err, storage.ErrUnavailable):
 					t.Errorf("read: %v; want %v", err, storage.ErrUnavailable)
-				case err != nil && (kind == s3test.ResetAnswer || kind == s3test.StallAnswer || kind == s3test.SlowAnswer):
+				case err != nil && progresses:
 					t.Errorf("a read that makes progress ends with %v", err)
 				}
 			})

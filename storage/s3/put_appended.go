@@ -53,5 +53,6 @@ func (u *upload) confirmedBy(response *s3.PutObjectOutput) bool {
 		ServerSideEncryption: response.ServerSideEncryption,
 		SSEKMSKeyId:          response.SSEKMSKeyId,
 	}) == nil
-	return response.ETag != nil && summed && encrypted && u.LockMode == ""
+	confirmed := response.ETag != nil && summed && encrypted
+	return confirmed && u.LockMode == ""
 }

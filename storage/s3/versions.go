@@ -195,7 +195,8 @@ func (s *Store) versionsOf(h history) (all []storage.Version) {
 // version and its delete marker.
 func (h history) writtenAt(i int) time.Time {
 	own := aws.ToTime(h.versions[i].LastModified)
-	if len(h.versions) == 1 && !aws.ToBool(h.versions[0].IsLatest) && len(h.markers) > 0 && h.markers[len(h.markers)-1].Before(own) {
+	deleted := len(h.versions) == 1 && !aws.ToBool(h.versions[0].IsLatest) && len(h.markers) > 0
+	if deleted && h.markers[len(h.markers)-1].Before(own) {
 		return h.markers[0]
 	}
 	return own

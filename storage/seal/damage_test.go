@@ -104,7 +104,8 @@ func TestEveryTruncationIsRefused(t *testing.T) {
 func truncations(size int) []int {
 	var all []int
 	for n := range size {
-		if size < 4096 || n%20_003 == 0 || n > size-10 || n%(64<<10+16) == 216 {
+		atEnd := n > size-10 || n%(64<<10+16) == 216
+		if size < 4096 || n%20_003 == 0 || atEnd {
 			all = append(all, n)
 		}
 	}
@@ -245,7 +246,9 @@ func TestWindowIsBounded(t *testing.T) {
 		switch {
 		case c.want == nil && (err != nil || !bytes.Equal(is, plain)):
 			t.Errorf("a window of %d: %d bytes, %v", c.window, len(is), err)
-		case c.want != nil && (!errors.Is(err, seal.ErrDamaged) || !errors.Is(err, c.want) || len(is) > 0):
+		case c.want != nil && len(is) > 0:
+			t.Errorf("a window of %d: %d bytes, want none", c.window, len(is))
+		case c.want != nil && (!errors.Is(err, seal.ErrDamaged) || !errors.Is(err, c.want)):
 			t.Errorf("a window of %d: %d bytes, %v; want %v", c.window, len(is), err, c.want)
 		}
 	}

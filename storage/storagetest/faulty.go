@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"sync"
 
 	"github.com/etcdha/etcdha/storage"
@@ -60,7 +61,7 @@ func (f *Faulty) On(op Op, nth int, fault Fault) {
 
 func (f Fault) isFor(op Op) bool {
 	can := map[Op]bool{Put: f.put != nil, Open: f.open != nil, List: f.list != nil, Delete: f.remove != nil}
-	can[Any] = can[Put] && can[Open] && can[List] && can[Delete]
+	can[Any] = !slices.Contains([]bool{can[Put], can[Open], can[List], can[Delete]}, false)
 	return can[op]
 }
 
@@ -78,7 +79,8 @@ func (f *Faulty) next(op Op) Fault {
 	f.counts[op]++
 	f.counts[Any]++
 	for _, p := range f.plan {
-		if (p.op == op || p.op == Any) && (p.nth == 0 || p.nth == f.counts[p.op]) {
+		isDue := p.nth == 0 || p.nth == f.counts[p.op]
+		if (p.op == op || p.op == Any) && isDue {
 			return p.fault
 		}
 	}

@@ -150,8 +150,9 @@ func (r *storyRegistry) apiserver(words []string) error {
 		}
 	}
 
-	if s.agent > 0 || s.silent > 0 || s.stacked != "" || s.file != "" {
-		r.report(s, s.agent > 0 || s.silent > 0)
+	hasAgent := s.agent > 0 || s.silent > 0
+	if hasAgent || s.stacked != "" || s.file != "" {
+		r.report(s, hasAgent)
 	}
 	r.servers = append(r.servers, s)
 	return nil

@@ -41,5 +41,6 @@ func isTemporary(err error) bool {
 	}
 	// etcd has no code for a proposal that raft drops while the leader changes, so that arrives as Unknown.
 	s, fromGRPC := status.FromError(err)
-	return fromGRPC && (s.Code() == codes.Unavailable || s.Code() == codes.DeadlineExceeded || s.Code() == codes.Unknown)
+	transient := s.Code() == codes.Unavailable || s.Code() == codes.DeadlineExceeded || s.Code() == codes.Unknown
+	return fromGRPC && transient
 }

@@ -29,8 +29,9 @@ func refuseForeign(src *source) error {
 			"change the source of this file, then generate the file again")
 	}
 
-	if templateName.MatchString(src.path) || templateLine.MatchString(content) || placeholder.MatchString(content) ||
-		templateMark.MatchString(content) && !looksLikeUnit(src.data) {
+	hasMarks := templateMark.MatchString(content) && !looksLikeUnit(src.data)
+	hasTemplateSyntax := templateLine.MatchString(content) || placeholder.MatchString(content) || hasMarks
+	if templateName.MatchString(src.path) || hasTemplateSyntax {
 		return src.refuse(0, "is a template", "change the template's values, then render it again")
 	}
 	return nil

@@ -84,7 +84,8 @@ func singleCommand(script *syntax.File) *syntax.CallExpr {
 
 	s := script.Stmts[0]
 	call, ok := s.Cmd.(*syntax.CallExpr)
-	if !ok || s.Negated || s.Background || s.Coprocess {
+	isPlain := !s.Negated && !s.Background && !s.Coprocess
+	if !ok || !isPlain {
 		return nil
 	}
 	return call

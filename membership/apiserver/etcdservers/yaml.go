@@ -129,8 +129,8 @@ func looksLikeYAML(data string) bool {
 		if line == "" || strings.HasPrefix(strings.TrimLeft(line, " \t"), "#") {
 			continue
 		}
-		return strings.HasPrefix(line, "{") || strings.HasPrefix(line, "---") || strings.HasPrefix(line, "%YAML") ||
-			firstKey.MatchString(line)
+		startsDocument := strings.HasPrefix(line, "---") || strings.HasPrefix(line, "%YAML")
+		return startsDocument || strings.HasPrefix(line, "{") || firstKey.MatchString(line)
 	}
 	return false
 }

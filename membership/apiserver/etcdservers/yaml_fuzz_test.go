@@ -20,7 +20,8 @@ var fuzzNames = []string{"kube-apiserver.yaml", "kube-apiserver", "kube-apiserve
 func FuzzWith(f *testing.F) {
 	err := filepath.WalkDir("testdata", func(name string, d fs.DirEntry, err error) error {
 		ext := filepath.Ext(name)
-		if err != nil || !d.Type().IsRegular() || ext == ".golden" || ext == ".md" || filepath.Base(filepath.Dir(filepath.Dir(name))) == "fuzz" {
+		isOther := ext == ".golden" || ext == ".md" || filepath.Base(filepath.Dir(filepath.Dir(name))) == "fuzz"
+		if err != nil || !d.Type().IsRegular() || isOther {
 			return err
 		}
 		data, err := os.ReadFile(name)

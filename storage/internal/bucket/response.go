@@ -66,7 +66,9 @@ func (p Protocol) CheckDocument(response *http.Response) error {
 	response.Body = io.NopCloser(bytes.NewReader(body))
 
 	page := isHTML(http.DetectContentType(body))
-	if to := response.Header.Get("Location"); response.StatusCode/100 == 3 && to != "" && (page || len(body) == 0) {
+	to := response.Header.Get("Location")
+	redirects := response.StatusCode/100 == 3 && to != ""
+	if redirects && (page || len(body) == 0) {
 		return p.Foreign("it redirects to " + withoutQuery(to))
 	}
 	if page {

@@ -106,8 +106,14 @@ func IsLine(v string) bool {
 // IsServerURL reports whether v is the URL of a server, without credentials, query or fragment.
 func IsServerURL(v string) bool {
 	u, err := url.Parse(v)
-	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" &&
-		u.User == nil && u.RawQuery == "" && !u.ForceQuery && u.Fragment == "" && IsLine(v)
+	if err != nil || !IsLine(v) {
+		return false
+	}
+
+	isHTTP := u.Scheme == "https" || u.Scheme == "http"
+	hasQuery := u.RawQuery != "" || u.ForceQuery
+	hasExtras := u.User != nil || hasQuery || u.Fragment != ""
+	return isHTTP && u.Hostname() != "" && !hasExtras
 }
 
 func formatDays(d time.Duration) string {

@@ -56,7 +56,8 @@ func (p *Proxy) URL(bucket, prefix string, settings ...string) *url.URL {
 // Matching returns a Match for a method and a part of the query; "" matches all.
 func Matching(method, query string) func(*http.Request) bool {
 	return func(r *http.Request) bool {
-		return (method == "" || r.Method == method) && (query == "" || r.URL.Query().Has(query) || r.URL.Query().Get("x-id") == query)
+		matchesQuery := query == "" || r.URL.Query().Has(query) || r.URL.Query().Get("x-id") == query
+		return (method == "" || r.Method == method) && matchesQuery
 	}
 }
 

@@ -147,7 +147,10 @@ func commonDomain(t *audit.Topology) string {
 	for _, z := range t.Zones {
 		for _, h := range z.Hosts {
 			i := strings.IndexByte(h.Name, '.')
-			if i < 0 || net.ParseIP(h.Name) != nil || !first && h.Name[i:] != common {
+			if i < 0 || net.ParseIP(h.Name) != nil {
+				return ""
+			}
+			if !first && h.Name[i:] != common {
 				return ""
 			}
 			common = h.Name[i:]

@@ -159,7 +159,8 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 	if j.unmanageable != nil && j.changesHost(ctx, d) {
 		return false, j.unmanageable
 	}
-	if !seen.Data && d.Action != host.Mistaken && !j.stopped && !j.step.dryRun {
+	mayStop := !j.stopped && !j.step.dryRun
+	if !seen.Data && d.Action != host.Mistaken && mayStop {
 		// Stop an etcd that has no data. It would bootstrap a new cluster, or vote under its old ID as if it still had its data.
 		j.stopped = true
 		return true, j.service.Stop(ctx)

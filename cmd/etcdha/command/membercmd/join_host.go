@@ -93,7 +93,8 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	}
 
 	for _, other := range etcdflags.All("/") {
-		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
+		isAnother := setup.Path != "" && other.Name != setup.Name
+		if isAnother && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
 			return fail.WithHint(fail.Usagef(
 				"this host has more than one etcd. Data directory %s belongs to the one defined in %s, but the endpoints select the one defined in %s",
 				j.dataDir, other.Path, setup.Path),

@@ -130,7 +130,10 @@ func (r *stepReporter) isRestOfPlan(plan []membership.Planned) bool {
 	printed := changes(r.plan)
 	for _, p := range slices.Backward(changes(plan)) {
 		i := len(printed) - 1
-		for i > 0 && !samePlanned(printed[i], p) && printed[i].Destructive() && p.Destructive() {
+		canSkip := func(other membership.Planned) bool {
+			return !samePlanned(other, p) && other.Destructive() && p.Destructive()
+		}
+		for i > 0 && canSkip(printed[i]) {
 			i--
 		}
 		if i < 0 || !samePlanned(printed[i], p) {

@@ -43,7 +43,9 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 		return
 	}
 	m := o.Member(s.ID)
-	if r.start.out != "" || r.service != nil && r.start.render == "" || m == nil || m.Started() || r.started[s.ID] {
+	installs := r.start.out != "" || r.service != nil && r.start.render == ""
+	unstarted := m != nil && !m.Started()
+	if installs || !unstarted || r.started[s.ID] {
 		return
 	}
 
@@ -75,7 +77,8 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 // must be moved aside first, because kubelet may start etcd immediately.
 func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name string) error {
 	m := o.Member(id)
-	if r.start.out == "" || r.dryRun || m == nil || m.Status != nil {
+	writes := r.start.out != "" && !r.dryRun
+	if !writes || m == nil || m.Status != nil {
 		return nil
 	}
 

@@ -115,9 +115,12 @@ func isSource(arg string) bool {
 
 	fi, err := os.Stat(arg)
 	isDataDir := IsDir(filepath.Join(arg, "member")) || IsDir(filepath.Join(arg, "snap"))
-	return err == nil && fi.Mode().IsRegular() || isDataDir || arg == snapshot.Latest ||
-		arg == snapshot.LatestRehearsed || arg == source.Now ||
-		strings.HasSuffix(arg, ".db") || arg == "" || strings.ContainsRune("@./~0123456789", rune(arg[0]))
+	isFile := err == nil && fi.Mode().IsRegular()
+	isKeyword := arg == snapshot.Latest || arg == snapshot.LatestRehearsed || arg == source.Now
+	if isFile || isDataDir || isKeyword {
+		return true
+	}
+	return strings.HasSuffix(arg, ".db") || arg == "" || strings.ContainsRune("@./~0123456789", rune(arg[0]))
 }
 
 // OpenDB is an open snapshot that was verified. The caller closes it.

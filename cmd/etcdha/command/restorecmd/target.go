@@ -71,8 +71,11 @@ func (o *restoreOptions) localMember(
 	var found []membership.TargetMember
 	for _, m := range voters {
 		names = append(names, m.Name)
-		if byName && m.Name == o.member.Name ||
-			!byName && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) }) {
+		matches := m.Name == o.member.Name
+		if !byName {
+			matches = slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) })
+		}
+		if matches {
 			found = append(found, m)
 		}
 	}

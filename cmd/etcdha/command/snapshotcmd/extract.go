@@ -152,8 +152,9 @@ func (o *extractOptions) print(ctx context.Context, c *cmdline.Call, db dbfile.R
 
 // selection returns which objects are wanted, and in which form.
 func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, err error) {
+	filters := o.namespace != "" || o.missing || o.changed
 	switch {
-	case o.keys != "" && (what != "" || o.namespace != "" || o.missing || o.changed):
+	case o.keys != "" && (what != "" || filters):
 		return e, fail.Usagef("--prefix selects raw etcd keys, and cannot be combined with TYPE, --namespace, --missing or --changed")
 	case o.raw && (o.missing || o.changed):
 		return e, fail.Usagef("--raw prints objects exactly as stored, and cannot be combined with --missing or --changed")

@@ -67,8 +67,11 @@ type listed struct {
 func (l listed) verified() string {
 	v := l.Verification
 	r := l.Rehearsal
-	if r != nil && r.Sound() && (v == nil || r.Time.After(v.Time) || v.Sound() && !v.Reached(snapshot.RungStructure)) {
-		v = r
+	if r != nil && r.Sound() {
+		onlyBytes := v != nil && v.Sound() && !v.Reached(snapshot.RungStructure)
+		if v == nil || r.Time.After(v.Time) || onlyBytes {
+			v = r
+		}
 	}
 	if v == nil {
 		return toTheMinute(l.Finished)
