@@ -11,9 +11,12 @@ import (
 
 // unitProcesses are the command lines of the units on a control-plane host that was set up by hand.
 const unitProcesses = `
-/usr/local/bin/etcd --name m1 --listen-client-urls https://192.0.2.1:2379,https://127.0.0.1:2379 --listen-peer-urls https://192.0.2.1:2380 --initial-cluster-state new --data-dir=/var/lib/etcd
-/usr/local/bin/kube-apiserver --advertise-address=192.0.2.1 --allow-privileged=true --etcd-cafile=/var/lib/kubernetes/ca.pem --etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379 --v=2
-/usr/local/bin/kube-controller-manager --kubeconfig=/var/lib/kubernetes/components.kubeconfig --leader-elect=true --leader-elect-lease-duration=30s --v=2
+/usr/local/bin/etcd --name m1 --listen-client-urls https://192.0.2.1:2379,https://127.0.0.1:2379 ` +
+	`--listen-peer-urls https://192.0.2.1:2380 --initial-cluster-state new --data-dir=/var/lib/etcd
+/usr/local/bin/kube-apiserver --advertise-address=192.0.2.1 --allow-privileged=true ` +
+	`--etcd-cafile=/var/lib/kubernetes/ca.pem --etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379 --v=2
+/usr/local/bin/kube-controller-manager --kubeconfig=/var/lib/kubernetes/components.kubeconfig ` +
+	`--leader-elect=true --leader-elect-lease-duration=30s --v=2
 /usr/local/bin/kube-scheduler --config=/var/lib/kubernetes/scheduler.yaml --v=2
 /usr/lib/systemd/systemd-journald`
 

@@ -60,7 +60,8 @@ func newCluster(t *testing.T) *cluster {
 	c.objects = map[string]string{
 		"/api/v1/nodes": `{"items":[{"metadata":{"name":"cp-1.example.com","labels":{"node-role.kubernetes.io/control-plane":""}}}]}`,
 		"/api/v1/pods": `{"items":[
-			{"metadata":{"namespace":"kube-system","name":"kube-apiserver-cp-1"},"spec":{"containers":[{"image":"example.com:5000/kube-apiserver@sha256:0123",
+			{"metadata":{"namespace":"kube-system","name":"kube-apiserver-cp-1"},` +
+			`"spec":{"containers":[{"image":"example.com:5000/kube-apiserver@sha256:0123",
 				"command":["kube-apiserver","--advertise-address=` + c.host + `"]}]}},
 			{"metadata":{"namespace":"operators","name":"network"},"spec":{"tolerations":[{"operator":"Exists"}]}}]}`,
 		"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes":    slice,
@@ -68,7 +69,8 @@ func newCluster(t *testing.T) *cluster {
 		"/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations": `{"items":[{"metadata":{"name":"guard"},"webhooks":[
 			{"name":"guard.example.com","clientConfig":{"url":"https://192.0.2.80"},"rules":[{"apiGroups":["*"],"resources":["*/*"]}]},
 			{"name":"pods.example.com","clientConfig":{"service":{"namespace":"ops","name":"pods"}},"rules":[{"resources":["pods","jobs"]}]},
-			{"name":"certs.example.com","clientConfig":{"service":{"namespace":"ops","name":"pods"}},"rules":[{"apiGroups":["cert-manager.io"],"resources":["*/*"]}]},
+			{"name":"certs.example.com","clientConfig":{"service":{"namespace":"ops","name":"pods"}},` +
+			`"rules":[{"apiGroups":["cert-manager.io"],"resources":["*/*"]}]},
 			{"name":"hint.example.com","failurePolicy":"Ignore"}]}]}`,
 		"/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations": `{}`,
 		"/apis/discovery.k8s.io/v1/namespaces/ops/endpointslices":             `{"items":[{"endpoints":[{"conditions":{"ready":false}}]}]}`,
@@ -248,8 +250,8 @@ func TestForbiddenPods(t *testing.T) {
 func TestLeaseClock(t *testing.T) {
 	c := newCluster(t)
 	c.clock = now.Add(time.Hour)
-	c.objects["/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"] = `{"spec":{"holderIdentity":"cp-1_0a1b","renewTime":"` +
-		c.clock.Add(-3*time.Second).Format(metav1.RFC3339Micro) + `"}}`
+	lease := `{"spec":{"holderIdentity":"cp-1_0a1b","renewTime":"` + c.clock.Add(-3*time.Second).Format(metav1.RFC3339Micro) + `"}}`
+	c.objects["/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"] = lease
 	seen := &observation{at: now, missing: make(map[part]string)}
 	if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 		t.Fatal(err)

@@ -57,7 +57,7 @@ func TestAuthentication(t *testing.T) {
 	if got := seen(look(t, reader, at)); got != "m1 leader able" {
 		t.Errorf("the reader sees %s", got)
 	}
-	// its client certificate has this name
+	// The client certificate has the name root.
 	lock := acquire(t, func() (membership.Lock, error) { return root.Lock(t.Context(), []string{at}, "root") })
 	if err := lock.Release(t.Context()); err != nil {
 		t.Error(err)

@@ -196,7 +196,7 @@ func TestRealChanges(t *testing.T) {
 	ask := func(endpoint string, s membership.Step, want error) {
 		t.Helper()
 		lost := false // an answer was lost; the change may have taken effect
-		// the server first has to see that the members are healthy
+		// The server first has to see that the members are healthy.
 		wait.Until(t, fmt.Sprintf("the answer %v to %s", want, s.Kind), func(context.Context) error {
 			err := client.Change(t.Context(), endpoint, s)
 			repeated := errors.Is(err, membership.ErrExists) || errors.Is(err, membership.ErrNotFound)

@@ -139,7 +139,7 @@ func TestRealLockThatIsWaitedFor(t *testing.T) {
 	}
 	none := func(l *membership.LockedError) { t.Errorf("it waits for %v", l) }
 	lock := acquire(t, func() (membership.Lock, error) { return first.WaitLock(t.Context(), of("cp-1"), none) })
-	// the lock of the membership
+	// The lock of the membership is a separate lock.
 	other := acquire(t, func() (membership.Lock, error) { return second.Lock(t.Context(), endpoints, "admin@cp1") })
 	if err := other.Release(t.Context()); err != nil {
 		t.Error(err)
@@ -222,7 +222,7 @@ func TestRealLockOfADeadOwner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// the lock is of another cluster
+	// The existing lock belongs to another cluster.
 	restored := acquire(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("after a restore", "cp-2's")) })
 	if err := restored.Release(t.Context()); err != nil {
 		t.Error(err)

@@ -173,6 +173,7 @@ func parseManifest(data []byte, id string) (*Manifest, error) {
 }
 
 func (m *Manifest) check(id string) error {
+	hasDigests := len(m.DB.SHA256) == 2*dbfile.DigestSize && len(m.Stored.SHA256) == 2*dbfile.DigestSize
 	switch {
 	case m.ID != id:
 		return fail.Verificationf("manifest has backup id %q, but is stored under id %q", m.ID, id)
@@ -182,7 +183,7 @@ func (m *Manifest) check(id string) error {
 		m.Stored.Name != dataName(m.format()):
 		return fail.Verificationf("the backup's manifest is invalid: its compression (%q) or encryption format is unknown, "+
 			"or does not match the name of the data file, %q", m.Compression, m.Stored.Name)
-	case len(m.DB.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0, len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.Stored.Size <= 0:
+	case !hasDigests || m.DB.Size <= 0 || m.Stored.Size <= 0:
 		return fail.Verificationf("manifest has incomplete checksums")
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
 		return fail.Verificationf("the manifest is invalid: its archive of host files, %q, has the wrong name or is not encrypted",

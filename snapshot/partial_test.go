@@ -120,9 +120,9 @@ func TestOnlyTheHistoryIsRead(t *testing.T) {
 	}
 	store.damaged = false
 	c.Identities = newAgeKey(t).identities
-	//nolint:errorlint // without a cause: the next step names it
-	if _, err := c.OpenHistory(t.Context(), b, t.TempDir()); err != snapshot.ErrWhole {
-		t.Errorf("with another identity: %v", err)
+	_, openErr := c.OpenHistory(t.Context(), b, t.TempDir())
+	if openErr != snapshot.ErrWhole { //nolint:errorlint // without a cause: the next step names it
+		t.Errorf("with another identity: %v", openErr)
 	}
 	c.Identities = lockedIdentity(t)
 	if _, err := c.OpenHistory(t.Context(), b, t.TempDir()); err == nil || errors.Is(err, snapshot.ErrWhole) {

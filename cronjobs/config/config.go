@@ -44,8 +44,8 @@ func (f *File) shape() *shape {
 			f.Stores = r.stores
 			return true
 		}},
-		{name: "clusters", kind: aList, below: new(Cluster).shape(),
-			example: "[{name: production, ...}]", read: func(r *reader, from section) bool {
+		{name: "clusters", kind: aList, below: new(Cluster).shape(), example: "[{name: production, ...}]",
+			read: func(r *reader, from section) bool {
 				var given bool
 				f.Clusters, given = r.clusters(from)
 				return given

@@ -78,8 +78,8 @@ func (s *shape) unknownKeyHint(name string) string {
 	}
 
 	for _, kind := range kinds.All {
-		if s.name == storeShape &&
-			slices.ContainsFunc(kind.Params, func(p storage.Param) bool { return normalized(p.Name) == normalized(name) }) {
+		hasName := func(p storage.Param) bool { return normalized(p.Name) == normalized(name) }
+		if s.name == storeShape && slices.ContainsFunc(kind.Params, hasName) {
 			return "set it as a parameter of the store's URL, as in url: " + kind.Example
 		}
 	}

@@ -207,7 +207,8 @@ func TestScalarsAndVariablesAreReadAsText(t *testing.T) {
 func TestRepeatedReferenceIsListedWithItsFirstLine(t *testing.T) {
 	file, err := config.ReadData("config.yaml", []byte(`
 clusters:
-- {name: a, endpoints: ["https://10.0.0.11:2379"], auth: {user: root, password: "${SECRET}"}, stores: [s3], jobs: {snapshot: {schedule: "@hourly"}}}
+- {name: a, endpoints: ["https://10.0.0.11:2379"], auth: {user: root, password: "${SECRET}"}, `+
+		`stores: [s3], jobs: {snapshot: {schedule: "@hourly"}}}
 stores: {s3: {url: "s3://backups/etcd"}}
 webhooks: [{name: on-call, url: "https://example.com/${SECRET}"}]
 `), world)
@@ -222,8 +223,9 @@ webhooks: [{name: on-call, url: "https://example.com/${SECRET}"}]
 // A CA file in the URL of a bucket is relative to the configuration, like all paths.
 func TestCertificatesOfAStoreAreBesideTheFile(t *testing.T) {
 	for written, want := range map[string]string{
-		"s3://backups/etcd?region=eu-central-1&ca-file=secrets%2Fminio%2Fca.crt": "s3://backups/etcd?ca-file=%2Fetc%2Fetcdha%2Fsecrets%2Fminio%2Fca.crt&region=eu-central-1",
-		"s3://backups/etcd?region=eu-central-1&ca-file=/etc/ca.crt":              "s3://backups/etcd?region=eu-central-1&ca-file=/etc/ca.crt",
+		"s3://backups/etcd?region=eu-central-1&ca-file=secrets%2Fminio%2Fca.crt": "s3://backups/etcd?" +
+			"ca-file=%2Fetc%2Fetcdha%2Fsecrets%2Fminio%2Fca.crt&region=eu-central-1",
+		"s3://backups/etcd?region=eu-central-1&ca-file=/etc/ca.crt": "s3://backups/etcd?region=eu-central-1&ca-file=/etc/ca.crt",
 	} {
 		file, err := config.ReadData("/etc/etcdha/config.yaml", []byte(`
 stores: {s3: {url: "`+written+`"}}
@@ -341,7 +343,8 @@ func TestVariablesAndFilesOfTheProcess(t *testing.T) {
 	write("password", "from the file\n")
 	write("config.yaml", `
 stores: {s3: {url: "s3://${ETCDHA_TEST_BUCKET}/etcd"}}
-clusters: [{name: a, endpoints: ["https://10.0.0.11:2379"], auth: {user: root, passwordFile: password}, stores: [s3], jobs: {snapshot: {schedule: "@hourly"}}}]
+clusters: [{name: a, endpoints: ["https://10.0.0.11:2379"], auth: {user: root, passwordFile: password}, `+
+		`stores: [s3], jobs: {snapshot: {schedule: "@hourly"}}}]
 `)
 	file := read(t, filepath.Join(dir, "config.yaml"), config.Options{})
 	if file.Stores[0].URL != "s3://from-the-environment/etcd" || file.Clusters[0].Password.Reveal() != "from the file" {

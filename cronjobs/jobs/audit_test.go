@@ -156,7 +156,7 @@ func TestAuditOfWeeklyBackups(t *testing.T) {
 	}{{6 * 24 * time.Hour, "ok"}, {9 * 24 * time.Hour, "fail"}} { // 15 days have at least two slots
 		w.advance(c.after)
 		var seen *status.Audit
-		// other checks fail
+		// The error is ignored, because other checks fail.
 		_, _ = w.worker().Do(t.Context(), cronjobs.Run{Job: jobname.Audit, Slot: w.slot(), Audited: func(a *status.Audit) { seen = a }})
 		for _, r := range seen.Results {
 			if (r.ID == "backup-recent" || r.ID == "backup-verified") && r.Verdict != c.want {

@@ -71,7 +71,7 @@ func (w *world) replaceLast() {
 	}
 
 	id := w.memberID(last)
-	// etcd requires that all members have been connected for some seconds
+	// etcd requires that all members have been connected for some seconds.
 	w.retried("a member can be removed", func(ctx context.Context) error {
 		return second(w.client.MemberRemove(ctx, id))
 	})

@@ -31,8 +31,8 @@ var files embed.FS
 //go:embed assets/unknown.svg
 var unknownIcon []byte
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"size": size, "date": status.Date}).ParseFS(files,
-	"templates/*.html"))
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"size": size, "date": status.Date}).
+	ParseFS(files, "templates/*.html"))
 
 // content is the data that the templates render.
 type content struct {

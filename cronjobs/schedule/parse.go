@@ -46,8 +46,8 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 	case spec == "":
 		return Schedule{}, fail.WithHint(errors.New("it is empty"), "%s", formHint)
 	case strings.HasPrefix(spec, "TZ="), strings.HasPrefix(spec, "CRON_TZ="):
-		return Schedule{}, fail.WithHint(errors.New("a schedule cannot contain a time zone"), "remove %s= and set timeZone beside the schedule",
-			strings.SplitN(spec, "=", 2)[0])
+		return Schedule{}, fail.WithHint(errors.New("a schedule cannot contain a time zone"),
+			"remove %s= and set timeZone beside the schedule", strings.SplitN(spec, "=", 2)[0])
 	case strings.HasPrefix(spec, everyPrefix):
 		return parseEvery(strings.TrimSpace(strings.TrimPrefix(spec, everyPrefix)))
 	}

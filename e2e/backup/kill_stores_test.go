@@ -133,7 +133,7 @@ func TestInterruptedSave_long(t *testing.T) {
 	server := e2etest.StartS3(t)
 	server.MakeBucket(t, "interrupted")
 	azurite := e2etest.StartAzurite(t)
-	// only Azure can remove blocks
+	// Only Azure can remove blocks.
 	blobs := e2etest.Place{URL: azurite.URL("x"), Objects: func(t *testing.T) []string { return azurite.Blobs(t, "x") }}
 	places := []e2etest.Place{e2etest.DirPlace(filepath.Join(t.TempDir(), "store")), e2etest.S3Place(server, "interrupted", "x"), blobs}
 	file := filepath.Join(t.TempDir(), "snapshot.db")

@@ -113,7 +113,8 @@ clusters:
   tls: {insecureTransport: true}
   stores: [local]
   keep: {last: 5}
-  jobs: {snapshot: {schedule: "@yearly"}, verify: {schedule: "@yearly"}, rehearse: {schedule: "@yearly"}, prune: {schedule: "@yearly"}, defrag: {schedule: "@yearly"}}
+  jobs: {snapshot: {schedule: "@yearly"}, verify: {schedule: "@yearly"}, rehearse: {schedule: "@yearly"}, `+
+		`prune: {schedule: "@yearly"}, defrag: {schedule: "@yearly"}}
 `, socket, store))
 
 	wait.Until(t, "the daemon answers", func(context.Context) error {

@@ -111,7 +111,7 @@ func (s *site) writes(name string) error {
 	if err != nil {
 		return err
 	}
-	// an earlier answer may have been late
+	// An earlier answer may have been late.
 	return wait.That(code == http.StatusCreated || code == http.StatusConflict, "status %d: %s", code, body)
 }
 

@@ -53,7 +53,7 @@ func TestAudit(t *testing.T) {
 	cp1.write(adminConfig, admin)
 
 	s.losesLeader(t)
-	// if the same components lose their leader again, the audit warns of that for some minutes
+	// If the same components lose their leader again, the audit warns of that for some minutes.
 	findings = append(findings, "election-changes?")
 	s.finds(t, "a leader has ended", findings)
 
@@ -115,7 +115,7 @@ func (s *site) moveBehind(t *testing.T, lb *host) *command {
 	s.send(http.MethodPut, "/api/v1/namespaces/kube-system/configmaps/kubeadm-config", map[string]any{
 		"metadata": map[string]any{"name": "kubeadm-config"}, "data": map[string]any{"ClusterConfiguration": config},
 	})
-	// publishes the address
+	// This phase publishes the address.
 	s.cps[0].must(tool("kubernetes/kubeadm"), "init", "phase", "bootstrap-token", "--config="+kubeadmConfig, "--kubeconfig="+superAdmin)
 	lb.leadsTo(t, "6443", "cp1 ok", "cp2 ok")
 	return haproxy

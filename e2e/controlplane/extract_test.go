@@ -59,7 +59,7 @@ func TestLostObjectsComeBack(t *testing.T) {
 	time.Sleep(*deletedFor)                                                     // not a wait: it is the story
 	deleted := fmt.Sprintf("deleted +namespaces/shop, and %d objects in it", census.logged())
 	revision, _ = c.recover("A deleted namespace", deleted, "NAMESPACE", "shop")
-	// as docs/objects.md says
+	// docs/objects.md advises this step.
 	c.must("kubectl", "patch", "pv", "disk", "--type=json", "-p", `[{"op": "remove", "path": "/spec/claimRef/uid"}]`)
 	c.areBack(before, everything, revision)
 	if got := c.stdout("etcdha", "snapshot", "extract", "--now", "service/web", "-n", "shop"); !onlyChosenPort(got) {
@@ -86,7 +86,7 @@ func (c *cluster) editsAreLogged() {
 	c.must("kubectl", "-n", "shop", "label", "deployment", "web", "tier=front")
 	time.Sleep(5 * time.Second) // not a wait: an edit in the same second would be taken for a part of this one
 	c.must("kubectl", "-n", "shop", "label", "deployment", "web", "tier-")
-	// within the limits of its autoscaler, which would edit it again
+	// Stay within the limits of the autoscaler, which would edit the deployment again.
 	c.must("kubectl", "-n", "shop", "scale", "deployment", "web", "--replicas=4")
 	c.waitFor("jsonpath={.status.replicas}=4", "deployment/web")
 	log := c.stdout("etcdha", "snapshot", "log", "--now", "-n", "shop", "--since", "1m")

@@ -21,7 +21,8 @@ metadata: {name: retired}
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: before}
-spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Retain, csi: {driver: ebs, volumeHandle: vol-1}, claimRef: {namespace: shop, name: data, uid: a}}
+spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Retain, ` +
+	`csi: {driver: ebs, volumeHandle: vol-1}, claimRef: {namespace: shop, name: data, uid: a}}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -49,7 +50,8 @@ const later = `
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: after}
-spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Retain, csi: {driver: ebs, volumeHandle: vol-1}, claimRef: {namespace: shop, name: other, uid: b}}
+spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Retain, ` +
+	`csi: {driver: ebs, volumeHandle: vol-1}, claimRef: {namespace: shop, name: other, uid: b}}
 `
 
 // TestPreview reads what a real kube-apiserver has stored, and says what a restore of an older backup would do.

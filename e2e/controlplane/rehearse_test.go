@@ -103,7 +103,8 @@ apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata: {name: v1.metrics.example.com}
 spec:
-  {group: metrics.example.com, version: v1, groupPriorityMinimum: 100, versionPriority: 100, insecureSkipTLSVerify: true, service: {name: metrics, namespace: shop, port: %[2]s}}
+  {group: metrics.example.com, version: v1, groupPriorityMinimum: 100, versionPriority: 100, ` +
+	`insecureSkipTLSVerify: true, service: {name: metrics, namespace: shop, port: %[2]s}}
 `
 
 // original is a small Kubernetes cluster in the lab.

@@ -59,7 +59,7 @@ type seen struct {
 // get sends a request with a token, or without one if it is "".
 func (s *seen) get(t *testing.T, path, token string) (code int, body string) {
 	t.Helper()
-	// its certificate is self-signed
+	// The server's certificate is self-signed.
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+s.address+path, nil)
 	if err != nil {

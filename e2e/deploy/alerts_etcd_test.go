@@ -12,6 +12,8 @@ import (
 	"github.com/etcdha/etcdha/e2e/e2etest"
 )
 
+const failureCodes = "Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"
+
 // etcdAlerts is the alert of etcd's own rules that counts failed requests, in both severities, from
 // https://github.com/etcd-io/etcd/blob/main/contrib/mixin/alerts/alerts.libsonnet.
 const etcdAlerts = `
@@ -20,7 +22,8 @@ groups:
   rules:
   - alert: etcdHighNumberOfFailedGRPCRequests
     expr: |
-      100 * sum(rate(grpc_server_handled_total{job=~".*etcd.*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m])) without (grpc_type, grpc_code)
+      100 * sum(rate(grpc_server_handled_total{job=~".*etcd.*", grpc_code=~"` + failureCodes + `"}[5m])) ` +
+	`without (grpc_type, grpc_code)
         /
       sum(rate(grpc_server_handled_total{job=~".*etcd.*"}[5m])) without (grpc_type, grpc_code)
         > 1
@@ -28,7 +31,8 @@ groups:
     labels: {severity: warning}
   - alert: etcdHighNumberOfFailedGRPCRequests
     expr: |
-      100 * sum(rate(grpc_server_handled_total{job=~".*etcd.*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m])) without (grpc_type, grpc_code)
+      100 * sum(rate(grpc_server_handled_total{job=~".*etcd.*", grpc_code=~"` + failureCodes + `"}[5m])) ` +
+	`without (grpc_type, grpc_code)
         /
       sum(rate(grpc_server_handled_total{job=~".*etcd.*"}[5m])) without (grpc_type, grpc_code)
         > 5

@@ -40,7 +40,7 @@ func runKeeper(dir string) error {
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return errors.Join(cmd.Process.Kill(), removeCgroups(dir)) } // that thaws frozen processes
-	// the kernel sends Pdeathsig when this thread ends
+	// The kernel sends Pdeathsig when this thread ends.
 	runtime.LockOSThread()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Run(); ctx.Err() == nil {

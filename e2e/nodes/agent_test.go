@@ -50,7 +50,7 @@ func (r *rewiring) byAgents() {
 	cp1.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep -o 'https://[0-9.]*:2379' | sort -u",
 		strings.Split(clientURLs(wanted...), ",")...)
 	cp1.eventually("kubeadm upgrade diff >diff; ! grep '^[+-].*--etcd-servers' diff")
-	// the killed change, with w4, and without w1
+	// Up to three rewires: the killed change, with w4, and without w1.
 	cp1.eventually(agentMetrics + ` | grep -x 'etcdha_apiserver_rewires_total{result="done"} [1-3]'`)
 	cp1.prints(agentMetrics+" | grep rewires_total", 0, `{result="failed"} 0`)
 	cp1.prints("etcdha snapshot save --store /var/backups/etcd", 0, "ok    records")

@@ -35,7 +35,7 @@ etcdha snapshot save --store=` + store)
 	if after := cp1.must(other); after != before {
 		t.Errorf("the etcd of the Pod was process %s, and is %s", before, after)
 	}
-	// the load balancer has to notice that the apiserver is back
+	// The load balancer has to notice that the apiserver is back.
 	cp1.eventually("kubectl delete --namespace=kube-system pod/etcd --wait=false --ignore-not-found")
 
 	c.logf("the guard is taken back if etcd does not start, and otherwise ends when the API is back")

@@ -57,7 +57,8 @@ func TestPowerCutsOfThreeNodes(t *testing.T) {
 
 	c.logf("two nodes lose their disks, and the first one bootstraps an empty cluster. The third has rebooted, and has every write")
 	writer := cp3.start(fmt.Sprintf(`for ((i = 0; ; i++)); do
-  etcdctl --cacert=%s/ca.crt --cert=%[1]s/healthcheck-client.crt --key=%[1]s/healthcheck-client.key put /written $i && echo $i >>/share/acknowledged
+  etcdctl --cacert=%s/ca.crt --cert=%[1]s/healthcheck-client.crt --key=%[1]s/healthcheck-client.key `+
+		`put /written $i && echo $i >>/share/acknowledged
 done`, "/etc/kubernetes/pki/etcd"))
 	c.until("a client writes", func() error { return cp1.run("grep -qx 5 /share/acknowledged").err() })
 	cp1.must("kubectl create configmap later")
@@ -67,7 +68,8 @@ done`, "/etc/kubernetes/pki/etcd"))
 	cp3.powerOn() // earlier, it could get the vote of cp1, which has its old id
 	writer.wait()
 	c.boot("w1").recovers("--hosts=cp2", "The remaining data is on cp3", "3 of 3 healthy") // from a host that is no part of the cluster
-	cp1.must(`[ "$(etcdctl --cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/peer.crt --key=/etc/kubernetes/pki/etcd/peer.key \
+	cp1.must(`[ "$(etcdctl --cacert=/etc/kubernetes/pki/etcd/ca.crt ` +
+		`--cert=/etc/kubernetes/pki/etcd/peer.crt --key=/etc/kubernetes/pki/etcd/peer.key \
   get /written --print-value-only)" -ge "$(tail -n 1 /share/acknowledged)" ]`)
 	c.isWhole(all, "kept", "later")
 	cp2.isGuardedHost()

@@ -13,7 +13,8 @@ import (
 const misplaced = `(() => {
   const page = document.querySelector(".page").getBoundingClientRect();
   const texts = [...document.querySelectorAll("text")].map((e) => [e.lastChild.data, e.getBoundingClientRect()]);
-  const bad = texts.filter(([, r]) => r.left < page.left + 4 || r.right > page.right - 4 || r.bottom > page.bottom).map(([s]) => "outside: " + s);
+  const bad = texts.filter(([, r]) => r.left < page.left + 4 || r.right > page.right - 4 || r.bottom > page.bottom)` +
+	`.map(([s]) => "outside: " + s);
   texts.forEach(([s, a], i) => texts.slice(i + 1).forEach(([other, b]) => {
     if (a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 3 && b.top < a.bottom - 3) bad.push(s + " covers " + other);
   }));

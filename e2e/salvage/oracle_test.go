@@ -180,9 +180,8 @@ func (c *trial) judge(plan *salvage.Plan, result *salvage.Result, db *dbfile.Fil
 		return "", fmt.Errorf("at revision %d, these keys are wrong: %q", revision, wrong)
 	case !plan.Complete:
 		return "", nil
-	// it has less history
 	case result.Report.CompactRevision > max(c.hash.CompactRevision, 0) && slices.Contains(c.damages, damage{"db", "flipped"}):
-		return changedBytes, nil
+		return changedBytes, nil // it has less history
 	case revision < c.revision():
 		return lostEnd, wait.That(c.rolledBack, "it ends at revision %d, and %d was acknowledged", revision, c.revision())
 	}

@@ -156,7 +156,8 @@ func TestPreview(t *testing.T) {
 	wantVolumes := []preview.Volume{{Name: "pv-1", Claim: "shop/data", Now: "shop/data-new"}}
 	expect.Equal(t, "volumes", p.Volumes, wantVolumes, cmpopts.IgnoreUnexported(preview.Volume{}))
 	wantBlockers(t, p, `
-		apiservices.apiregistration.k8s.io/v1beta1.metrics.k8s.io kube-system/metrics everything in the API metrics.k8s.io/v1beta1, and the deletion of namespaces
+		apiservices.apiregistration.k8s.io/v1beta1.metrics.k8s.io kube-system/metrics `+
+		`everything in the API metrics.k8s.io/v1beta1, and the deletion of namespaces
 		customresourcedefinitions.apiextensions.k8s.io/rings.example.com rings/convert reading and changing rings.example.com
 		validatingwebhookconfigurations.admissionregistration.k8s.io/certs certs/hook changes of deployments.apps`)
 

@@ -132,8 +132,8 @@ func (s *session) watch(ctx context.Context) error {
 		r.revision = s.start.after
 	}
 
-	stream, err := pb.NewWatchClient(s.member.client.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx),
-		grpc.MaxCallRecvMsgSize(maxReply))
+	client := pb.NewWatchClient(s.member.client.ActiveConnection())
+	stream, err := client.Watch(clientv3.WithRequireLeader(ctx), grpc.MaxCallRecvMsgSize(maxReply))
 	if err == nil {
 		all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: r.revision}
 		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})

@@ -126,11 +126,18 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 		return nil, fail.Verificationf("cannot parse a segment header: %v", err)
 	case h.Lineage != l.Lineage:
 		return nil, fail.Verificationf("segment %d belongs to another lineage, %q", h.Number, h.Lineage)
-	case h.First < 1 || h.Last < h.First-1, h.Size < 1 || h.Size > maxBody, h.Stored.Size < 1 || h.Stored.Size > 2*maxBody:
+	case !h.hasValidNumbers():
 		return nil, fail.Verificationf("segment %d has invalid revisions or sizes in its header", h.Number)
 	}
 
 	return h, nil
+}
+
+func (h *Header) hasValidNumbers() bool {
+	validRevisions := h.First >= 1 && h.Last >= h.First-1
+	validSize := h.Size >= 1 && h.Size <= maxBody
+	validStoredSize := h.Stored.Size >= 1 && h.Stored.Size <= 2*maxBody
+	return validRevisions && validSize && validStoredSize
 }
 
 // readLine reads a line that fits into the buffer of r.

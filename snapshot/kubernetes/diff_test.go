@@ -46,9 +46,11 @@ func TestDiff(t *testing.T) {
 		return err
 	}))
 	want := `{"change":"created","type":"configmaps","namespace":"shop","name":"new"}
-{"change":"changed","type":"deployments.apps","namespace":"shop","name":"web","fields":[{"field":"spec.template.spec.containers[0].image","before":"web:1","after":"web:2"}]}
+{"change":"changed","type":"deployments.apps","namespace":"shop","name":"web",` +
+		`"fields":[{"field":"spec.template.spec.containers[0].image","before":"web:1","after":"web:2"}]}
 {"change":"deleted","type":"configmaps","namespace":"shop","name":"old"}
-{"change":"changed","type":"secrets","namespace":"shop","name":"password","fields":[{"field":"data.password"},{"field":"metadata.annotations.kubectl.kubernetes.io/last-applied-configuration"}]}
+{"change":"changed","type":"secrets","namespace":"shop","name":"password",` +
+		`"fields":[{"field":"data.password"},{"field":"metadata.annotations.kubectl.kubernetes.io/last-applied-configuration"}]}
 {"change":"changed","type":"secrets","namespace":"shop","name":"sealed","unread":"encrypted with key \"key1\" (provider aescbc)"}
 `
 	if got != want || strings.Contains(got, "hunter") {

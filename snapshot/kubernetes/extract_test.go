@@ -110,7 +110,8 @@ func deployment(m metav1.ObjectMeta) *appsv1.Deployment {
 	}
 }
 
-const definition = `{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomResourceDefinition","metadata":{"name":"orders.example.com"},"spec":{
+const definition = `{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomResourceDefinition",` +
+	`"metadata":{"name":"orders.example.com"},"spec":{
   "group":"example.com","version":"v1","scope":"Namespaced","names":{"kind":"Order","plural":"orders"},"preserveUnknownFields":false,
   "validation":{"openAPIV3Schema":{"type":"object"}},"versions":[{"name":"v1","served":true,"storage":true}]}}`
 

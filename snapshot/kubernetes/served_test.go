@@ -134,7 +134,8 @@ func TestOnlyMissingObjectsAreConverted(t *testing.T) {
 	s := newStore(t)
 	s.put("apiextensions.k8s.io/customresourcedefinitions/orders.example.com",
 		`{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
-  "metadata":{"name":"orders.example.com"},"spec":{"conversion":{"strategy":"Webhook"},"versions":[{"name":"v1","served":true,"storage":true}]}}`)
+  "metadata":{"name":"orders.example.com"},`+
+			`"spec":{"conversion":{"strategy":"Webhook"},"versions":[{"name":"v1","served":true,"storage":true}]}}`)
 	s.put("example.com/orders/shop/first",
 		`{"apiVersion":"example.com/v1beta1","kind":"Order","metadata":{"name":"first","namespace":"shop"}}`)
 	revision := s.KV.Rev()

@@ -63,11 +63,15 @@ Set auth=managed to use the host's managed identity, or auth=cli to use your az 
 
 // fromVariables maps each secret and parameter to its environment variables. See [storage.Credentials.From].
 var fromVariables = map[string][]string{
-	connectionString: {"AZURE_STORAGE_CONNECTION_STRING"}, accountKey: {"AZURE_STORAGE_KEY"}, sasToken: {"AZURE_STORAGE_SAS_TOKEN"},
+	connectionString:  {"AZURE_STORAGE_CONNECTION_STRING"},
+	accountKey:        {"AZURE_STORAGE_KEY"},
+	sasToken:          {"AZURE_STORAGE_SAS_TOKEN"},
 	clientSecret:      {"AZURE_CLIENT_SECRET", "AZCOPY_SPA_CLIENT_SECRET"},
 	clientCertificate: {"AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH"},
-	"account":         {"AZURE_STORAGE_ACCOUNT"}, "endpoint": {"AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL"},
-	"tenant-id": {"AZURE_TENANT_ID", "AZCOPY_TENANT_ID"}, "client-id": {"AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID"},
+	"account":         {"AZURE_STORAGE_ACCOUNT"},
+	"endpoint":        {"AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL"},
+	"tenant-id":       {"AZURE_TENANT_ID", "AZCOPY_TENANT_ID"},
+	"client-id":       {"AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID"},
 }
 
 type opener struct {

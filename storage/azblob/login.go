@@ -127,8 +127,8 @@ func (l *login) locate(s settings, c connection) error {
 	l.account = cmp.Or(named, c.account, accountOf(l.endpoint), firstEnv("AZURE_STORAGE_ACCOUNT"))
 	for _, other := range []string{c.account, accountOf(l.endpoint)} {
 		if other != "" && other != l.account {
-			return fail.WithHint(fail.Usagef("the store is in account %s, but the connection string or AZURE_STORAGE_SERVICE_ENDPOINT is for %s",
-				l.account, other),
+			return fail.WithHint(
+				fail.Usagef("the store is in account %s, but the connection string or AZURE_STORAGE_SERVICE_ENDPOINT is for %s", l.account, other),
 				"unset the variable, or correct the URL")
 		}
 	}

@@ -21,7 +21,8 @@ import (
 func TestEachNewMemberIsADocument(t *testing.T) {
 	told := newTeller(t).tell(`| m1 leader
 
-> file target.yaml members:\n- {name: m1, peerURLs: [https://192.0.2.1:2380]}\n- {name: m2, peerURLs: [https://192.0.2.12:2380]}\n- {name: m3, peerURLs: [https://192.0.2.13:2380]}
+> file target.yaml members:\n- {name: m1, peerURLs: [https://192.0.2.1:2380]}\n` +
+		`- {name: m2, peerURLs: [https://192.0.2.12:2380]}\n- {name: m3, peerURLs: [https://192.0.2.13:2380]}
 > somebody starts it in 4s
 $ etcdha member apply --target target.yaml --render static-pod
 `)

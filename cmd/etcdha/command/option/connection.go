@@ -439,8 +439,8 @@ var likeAddress = regexp.MustCompile(`^ETCDCTL_.*(ENDPOINT|PEERS|DISCOVERY)`)
 func checkVariables() error {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
-		if likeAddress.MatchString(name) &&
-			!slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return slices.Contains(cmdline.Env(f.Name), name) }) {
+		readsIt := func(f ConnectionFlag) bool { return slices.Contains(cmdline.Env(f.Name), name) }
+		if likeAddress.MatchString(name) && !slices.ContainsFunc(ConnectionTable, readsIt) {
 			return fail.WithHint(fail.Usagef("%s is not an etcdctl v3 variable, and no endpoint was specified", name),
 				"set ETCDCTL_ENDPOINTS to the client URLs of the members, or ETCDCTL_DISCOVERY_SRV to the domain of their SRV records")
 		}

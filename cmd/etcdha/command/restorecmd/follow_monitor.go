@@ -38,8 +38,8 @@ func (m *standbyMonitor) report(s replay.State, problem error) {
 
 	if isDue := s != m.state && cmdline.Now().Sub(m.logged) >= logEvery; isDue || s.Backup != m.state.Backup {
 		m.logged = cmdline.Now()
-		m.log.Info("the standby is ready", "revision", s.Revision,
-			"of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
+		m.log.Info("the standby is ready",
+			"revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
 	}
 	m.state = s
 	m.problem = problem
@@ -103,8 +103,8 @@ func (m *standbyMonitor) ready() (string, error) {
 func (m *standbyMonitor) collect(metrics chan<- prometheus.Metric) {
 	s, problem := m.current()
 	gauge := func(name, help string, value float64) {
-		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc("etcdha_standby_"+name, help, []string{"cluster"}, nil),
-			prometheus.GaugeValue, value, s.Cluster)
+		desc := prometheus.NewDesc("etcdha_standby_"+name, help, []string{"cluster"}, nil)
+		metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, s.Cluster)
 	}
 
 	ready := 0.0

@@ -108,6 +108,6 @@ func hasCluster(ctx context.Context, catalog *snapshot.Catalog, name string, clu
 	named := *catalog
 	named.Cluster = name
 	listed, err := named.Index(ctx)
-	return slices.ContainsFunc(listed,
-		func(l snapshot.Listing) bool { return strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) }), err
+	isOfCluster := func(l snapshot.Listing) bool { return strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) }
+	return slices.ContainsFunc(listed, isOfCluster), err
 }

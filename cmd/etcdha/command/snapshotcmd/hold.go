@@ -25,8 +25,10 @@ type holdOptions struct {
 }
 
 func (o *holdOptions) flags(reason string) []cli.Flag {
-	return slices.Concat([]cli.Flag{&cli.StringFlag{Name: "reason", Destination: &o.reason, Usage: reason}, cmdline.DryRunFlag()},
-		o.source.Flags())
+	return slices.Concat([]cli.Flag{
+		&cli.StringFlag{Name: "reason", Destination: &o.reason, Usage: reason},
+		cmdline.DryRunFlag(),
+	}, o.source.Flags())
 }
 
 func holdCommand() *cli.Command {
