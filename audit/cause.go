@@ -65,7 +65,9 @@ func (f *Finding) because(checks ...string) *Finding {
 // explain an outage.
 func (f *Finding) explains(other *Finding) bool {
 	elsewhere := func(host string) bool { return !slices.Contains(f.hosts, host) }
-	return (f.broken || !other.broken) && (len(f.hosts) == 0 || !slices.ContainsFunc(other.hosts, elsewhere))
+	isSevereEnough := f.broken || !other.broken
+	coversHosts := len(f.hosts) == 0 || !slices.ContainsFunc(other.hosts, elsewhere)
+	return isSevereEnough && coversHosts
 }
 
 // urgency returns the rank of a finding for sorting. Current outages rank higher than missing safety margins.
@@ -126,7 +128,7 @@ func explanations(results []Result, f *Finding) iter.Seq[cause] {
 		for _, id := range f.causes {
 			i := slices.IndexFunc(results, func(r Result) bool { return r.ID == id })
 			for j := 0; i >= 0 && j < len(results[i].Findings); j++ {
-				if g := &results[i].Findings[j]; (g.broken || !f.broken) && g.explains(f) && !yield(cause{&results[i], g}) {
+				if g := &results[i].Findings[j]; g.explains(f) && !yield(cause{&results[i], g}) {
 					return
 				}
 			}

@@ -59,7 +59,9 @@ func (c component) compacts() bool {
 		_, file := c.setting("config-file") // with a configuration file, etcd ignores all other settings
 		retention, _ := c.setting("auto-compaction-retention")
 		d, err := time.ParseDuration(retention)
-		return !file && retention != "" && retention != "0" && (err != nil || d != 0)
+		isOff := retention == "" || retention == "0"
+		isZeroDuration := err == nil && d == 0
+		return !file && !isOff && !isZeroDuration
 	}
 	return false
 }

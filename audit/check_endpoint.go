@@ -157,7 +157,8 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	case e.servers == 0: // the endpoint-servers check reports this case
 		r.needs("a response from an apiserver at %s", e.address)
 	case e.unhealthy > 0:
-		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
+		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready",
+			e.unhealthy, e.dialed, e.address)
 	case !o.anyServerDown():
 		r.needs("a failed apiserver: the load balancer's health check cannot be tested while all apiservers are ready")
 	}

@@ -48,7 +48,8 @@ var etcdChecks = []Check{
 		Why:   "Without compaction, each change makes the databases larger, until they reach their quota and all writes stop."},
 	{ID: "etcd-versions", Topic: topicEtcd, judge: judgeVersions,
 		Title: "all members run the same version, with no known bug that blocks an upgrade",
-		Why:   "A half-finished upgrade keeps the cluster at the lower version. Some versions bring back removed members, or make a learner a voter, during an upgrade."},
+		Why: "A half-finished upgrade keeps the cluster at the lower version. " +
+			"Some versions bring back removed members, or make a learner a voter, during an upgrade."},
 	{ID: "etcd-settings", Topic: topicEtcd, judge: judgeEtcdSettings,
 		Title: "all members have the same settings",
 		Why: "All writes stop when one member reaches its quota. " +
@@ -310,7 +311,8 @@ func judgeServers(o *observation, r *Result) {
 
 		switch known := len(current) - len(unmatched); {
 		case err != nil:
-			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v", c.node, value, err).on(c.node).because("etcd-cluster")
+			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v",
+				c.node, value, err).on(c.node).because("etcd-cluster")
 		case slices.ContainsFunc(unmatched, hasHostName):
 			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0 && o.hasReadyServer(c.node): // the apiserver reaches etcd through a load balancer or another network

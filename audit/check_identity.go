@@ -70,7 +70,8 @@ func judgeIdentity(o *observation, r *Result) {
 				"etcdha snapshot save --encrypt-to age1...",
 				"the private keys you provided cannot decrypt the newest backup in %s: it is encrypted to %s", s.URL, keys)
 		default:
-			r.warn("etcdha snapshot verify latest --identity FILE", "nobody has decrypted a backup in %s yet: the newest one is encrypted to %s", s.URL, keys)
+			r.warn("etcdha snapshot verify latest --identity FILE",
+				"nobody has decrypted a backup in %s yet: the newest one is encrypted to %s", s.URL, keys)
 		}
 	}
 }

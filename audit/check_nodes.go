@@ -59,7 +59,8 @@ func judgeNodeCount(o *observation, r *Result) {
 			r.warn(remedy, "there are two control-plane %ss: the control plane stops if one fails while the other is being upgraded", kind)
 			return
 		}
-		r.fail(remedy, "there are two control-plane %ss, %s and %s: with etcd on both, the loss of either one stops all writes", kind, hosts[0], hosts[1]).on(hosts...)
+		r.fail(remedy, "there are two control-plane %ss, %s and %s: with etcd on both, the loss of either one stops all writes",
+			kind, hosts[0], hosts[1]).on(hosts...)
 	}
 }
 
@@ -74,7 +75,8 @@ func (o *observation) controlPlaneHosts() (hosts []string) {
 	}
 
 	seen := slices.ContainsFunc(o.servers, func(s server) bool { return o.knowsComponents(s.host()) })
-	if len(hosts) > 0 || !seen && (o.etcd == nil || len(o.servers) < 2) {
+	isManaged := !seen && (o.etcd == nil || len(o.servers) < 2)
+	if len(hosts) > 0 || isManaged {
 		return hosts
 	}
 
@@ -130,7 +132,8 @@ func judgeZones(o *observation, r *Result) {
 
 	for _, zone := range sortedKeys(zones) {
 		if in := zones[zone]; len(in) > 1 && 2*len(in) >= len(nodes) {
-			r.warn("spread the control-plane nodes over three zones", "zone %s has %d of %d control-plane nodes: %s", zone, len(in), len(nodes), strings.Join(in, ", "))
+			r.warn("spread the control-plane nodes over three zones",
+				"zone %s has %d of %d control-plane nodes: %s", zone, len(in), len(nodes), strings.Join(in, ", "))
 		}
 	}
 }
@@ -203,7 +206,11 @@ func judgeSkew(o *observation, r *Result) {
 
 	for _, name := range []string{controllerName, schedulerName} {
 		for _, c := range o.components {
-			if v := parseVersion(c.version); c.name == name && v != nil && (v.Minor > oldest.Minor || newest.Minor-v.Minor > apiserverSkew) {
+			v := parseVersion(c.version)
+			if c.name != name || v == nil {
+				continue
+			}
+			if v.Minor > oldest.Minor || newest.Minor-v.Minor > apiserverSkew {
 				r.fail(remedy, "%s on %s is version %s, which is not supported with apiserver versions %s to %s",
 					c.name, c.node, v, oldest, newest)
 			}

@@ -116,7 +116,8 @@ func reviewedResources(rules []admissionv1.RuleWithOperations) (resources string
 // hasReadyPod reports whether a Service has a Pod that is ready.
 func (k *kube) hasReadyPod(ctx context.Context, namespace, name string) (bool, error) {
 	var list discoveryv1.EndpointSliceList
-	err := k.read(ctx, &list, "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices", url.Values{"labelSelector": {discoveryv1.LabelServiceName + "=" + name}})
+	ofService := url.Values{"labelSelector": {discoveryv1.LabelServiceName + "=" + name}}
+	err := k.read(ctx, &list, "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices", ofService)
 	return slices.ContainsFunc(list.Items, func(s discoveryv1.EndpointSlice) bool {
 		return slices.ContainsFunc(s.Endpoints, func(e discoveryv1.Endpoint) bool { return e.Conditions.Ready == nil || *e.Conditions.Ready })
 	}), err

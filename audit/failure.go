@@ -109,7 +109,8 @@ func (o *observation) electionPause() (pause time.Duration, assumed bool) {
 
 		value, set := c.setting("election-timeout")
 		_, file := c.setting("config-file") // with a configuration file, etcd ignores all other settings
-		assumed = assumed || file || !set && c.config == nil
+		isUnknown := !set && c.config == nil
+		assumed = assumed || file || isUnknown
 		if !file {
 			longest = max(longest, etcdflags.ElectionTimeout(value))
 		}

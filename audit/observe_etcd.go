@@ -53,7 +53,8 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 // findV2Keys searches the data directory of this host's member for v2 keys. It does so only if a member runs etcd 3.5,
 // because the keys would block its upgrade.
 func (o *observation) findV2Keys() {
-	if !slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }) {
+	runs35 := func(m membership.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }
+	if !slices.ContainsFunc(o.etcd.Members, runs35) {
 		return
 	}
 

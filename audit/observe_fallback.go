@@ -27,7 +27,8 @@ const serviceName = "kubernetes.default.svc"
 //
 // It returns nil if the kubeconfig does not verify the server, or points to a proxy for several clusters.
 func (k *kube) fallbacks(ctx context.Context, options Options) (all []*kube) {
-	if k.config == nil || k.config.Insecure || k.server.Scheme != "https" || strings.Trim(k.server.Path, "/") != "" {
+	verifiesServer := k.config != nil && !k.config.Insecure && k.server.Scheme == "https"
+	if !verifiesServer || strings.Trim(k.server.Path, "/") != "" {
 		return nil
 	}
 

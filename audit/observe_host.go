@@ -328,7 +328,8 @@ func (o *observation) findSharedAddress() *endpoint {
 
 	for _, c := range o.clients {
 		host, _, err := net.SplitHostPort(c.server)
-		if err == nil && !ipaddress.IsLoopback(host) && o.nodeAt(host) == "" && o.serverAt(host) == "" {
+		isRemote := err == nil && !ipaddress.IsLoopback(host)
+		if isRemote && o.nodeAt(host) == "" && o.serverAt(host) == "" {
 			return &endpoint{address: c.server, source: c.file}
 		}
 	}

@@ -88,7 +88,8 @@ var (
 
 	// undecrypted matches the metric for objects that an apiserver failed to decrypt. It ignores errors from a key
 	// management service, which have other statuses and may be temporary.
-	undecrypted = regexp.MustCompile(`(?m)^apiserver_storage_transformation_operations_total\{resource="([^"]+)",status="unknown-non-grpc",transformation_type="from_storage"`)
+	undecrypted = regexp.MustCompile(`(?m)^apiserver_storage_transformation_operations_total` +
+		`\{resource="([^"]+)",status="unknown-non-grpc",transformation_type="from_storage"`)
 )
 
 // encryptionIn parses the metrics of an apiserver. It returns the hash of the encryption configuration, and the

@@ -172,7 +172,8 @@ func (k *kube) fetch(ctx context.Context, name string, query url.Values) ([]byte
 }
 
 func (k *kube) send(ctx context.Context, method, name string, query url.Values, body string) (reply, error) {
-	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(k.server.String(), "/")+name+"?"+query.Encode(), strings.NewReader(body))
+	target := strings.TrimSuffix(k.server.String(), "/") + name + "?" + query.Encode()
+	request, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
 	if err != nil {
 		return reply{}, err
 	}
@@ -226,7 +227,9 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 	}
 
 	if !api.inPod && strings.Trim(own.Path, "/") == "" { // a URL with a path points to a proxy for several clusters
-		o.clients = append(o.clients, client{name: yourKubectl, file: api.file, server: serverOf(own.Host), credential: api.credential, authorities: api.authorities})
+		o.clients = append(o.clients, client{
+			name: yourKubectl, file: api.file, server: serverOf(own.Host), credential: api.credential, authorities: api.authorities,
+		})
 	}
 
 	o.readLeases(ctx, api)

@@ -167,8 +167,9 @@ func isWorkload(p *corev1.Pod) bool {
 	}
 
 	owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "DaemonSet" || r.Kind == "Node" })
-	return !owned && p.Namespace != systemNamespace && !strings.HasPrefix(p.Spec.PriorityClassName, "system-") &&
-		p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed
+	isSystem := p.Namespace == systemNamespace || strings.HasPrefix(p.Spec.PriorityClassName, "system-")
+	hasEnded := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+	return !owned && !isSystem && !hasEnded
 }
 
 // readServers reads the addresses that the apiservers publish in the Service default/kubernetes. It reads only the

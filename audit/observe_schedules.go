@@ -54,7 +54,8 @@ func (o *observation) readCronJobs(ctx context.Context, api *kube) {
 // readDaemonSets records the etcdha DaemonSets that have no ready Pod. It ignores errors.
 func (o *observation) readDaemonSets(ctx context.Context, api *kube) {
 	var list appsv1.DaemonSetList
-	if err := api.read(ctx, &list, "/apis/apps/v1/daemonsets", url.Values{"labelSelector": {"app.kubernetes.io/name=etcdha,app.kubernetes.io/component=daemon"}}); err != nil {
+	ofDaemon := url.Values{"labelSelector": {"app.kubernetes.io/name=etcdha,app.kubernetes.io/component=daemon"}}
+	if err := api.read(ctx, &list, "/apis/apps/v1/daemonsets", ofDaemon); err != nil {
 		return
 	}
 
@@ -93,7 +94,9 @@ func newSchedule(job *batchv1.CronJob) schedule {
 
 // Glob patterns for the cron files and enabled systemd timers of a host.
 var (
-	cronFiles     = []string{"etc/crontab", "etc/cron.d/*", "var/spool/cron/*", "var/spool/cron/crontabs/*", "etc/cron.hourly/*", "etc/cron.daily/*"}
+	cronFiles = []string{
+		"etc/crontab", "etc/cron.d/*", "var/spool/cron/*", "var/spool/cron/crontabs/*", "etc/cron.hourly/*", "etc/cron.daily/*",
+	}
 	enabledTimers = "etc/systemd/system/*.wants/*.timer"
 )
 

@@ -37,7 +37,8 @@ func sameSetting(flag, a, b string) bool {
 
 	one, err := time.ParseDuration(a)
 	other, otherErr := time.ParseDuration(b)
-	return a == b || err == nil && otherErr == nil && one == other
+	isSameDuration := err == nil && otherErr == nil && one == other
+	return a == b || isSameDuration
 }
 
 // newFileFlags converts the kubeconfig and leader election settings of a KubeSchedulerConfiguration or
@@ -78,8 +79,10 @@ func newFileFlags(data []byte) []string {
 }
 
 // environmentFlags lists the settings that the audit reads from etcd's environment variables.
-var environmentFlags = []string{"auto-compaction-retention", "config-file", "election-timeout", "listen-client-http-urls", "listen-client-urls", "listen-peer-urls",
-	"peer-trusted-ca-file", "trusted-ca-file"}
+var environmentFlags = []string{
+	"auto-compaction-retention", "config-file", "election-timeout", "listen-client-http-urls", "listen-client-urls",
+	"listen-peer-urls", "peer-trusted-ca-file", "trusted-ca-file",
+}
 
 // newEnvironmentFlags converts etcd's environment variables, such as ETCD_ELECTION_TIMEOUT=5000, to flags. It returns
 // only the [environmentFlags], because other variables may contain secrets.

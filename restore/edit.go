@@ -79,7 +79,8 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 		}
 	}
 	if e.revision < oldest || e.revision > newest {
-		return nil, fail.WithHint(fail.Usagef("the snapshot does not have revision %d", e.revision), "it has every revision from %d to %d", oldest, newest)
+		return nil, fail.WithHint(fail.Usagef("the snapshot does not have revision %d", e.revision),
+			"it has every revision from %d to %d", oldest, newest)
 	}
 
 	e.hash, err = db.HashKV(ctx, e.revision, e.compact)

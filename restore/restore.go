@@ -198,7 +198,9 @@ func newPlan(o Options) (*plan, error) {
 	}
 
 	// etcd makes the same checks when it bootstraps.
-	bootstrap := config.ServerConfig{Logger: zap.NewNop(), Name: o.Name, PeerURLs: urls, InitialPeerURLsMap: members, InitialClusterToken: o.Token}
+	bootstrap := config.ServerConfig{
+		Logger: zap.NewNop(), Name: o.Name, PeerURLs: urls, InitialPeerURLsMap: members, InitialClusterToken: o.Token,
+	}
 	if err := bootstrap.VerifyBootstrap(); err != nil {
 		return nil, fail.WithHint(fail.As(fail.ErrUsage, err),
 			"--name and --initial-advertise-peer-urls must match an entry in --initial-cluster")

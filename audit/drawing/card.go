@@ -55,7 +55,10 @@ func newCard(h audit.Host, outside bool, losses []audit.Loss) card {
 			}
 		}
 
-		if !runs && cost != nil && (!outside || cost.Effect == audit.Pauses || cost.Effect == audit.Stops) {
+		if runs || cost == nil {
+			continue
+		}
+		if !outside || cost.Effect == audit.Pauses || cost.Effect == audit.Stops {
 			c.lines = append(c.lines, line{label: part, cost: cost})
 		}
 	}

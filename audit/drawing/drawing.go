@@ -45,7 +45,8 @@ func SVG(t *audit.Topology) []byte {
 	height := p.drawLegend(y)
 
 	var out bytes.Buffer
-	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" role="img">`+"\n", p.width, height, p.width, height)
+	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" role="img">`+"\n",
+		p.width, height, p.width, height)
 	fmt.Fprintf(&out, "<title>%s</title>\n<style>\n%s</style>\n", escaped("Control plane: "+t.Summary), style)
 	fmt.Fprintf(&out, `<rect class="page" x="0.5" y="0.5" width="%d" height="%d" rx="12"/>`+"\n", p.width-1, height-1)
 	out.Write(p.body.Bytes())

@@ -76,5 +76,6 @@ func MissingNodes(nodes []Node, now time.Time, checkCommand string) string {
 	case len(nodes):
 		return "no node has come back yet. After the kube-apiservers have run for 5 minutes, check which nodes are missing:\n    " + checkCommand
 	}
-	return fmt.Sprintf("%d of %d nodes have not come back. Start their kubelets, or, if they are gone for good:\n    kubectl delete node %s", len(names), len(nodes), strings.Join(names, " "))
+	return fmt.Sprintf("%d of %d nodes have not come back. Start their kubelets, or, if they are gone for good:\n"+
+		"    kubectl delete node %s", len(names), len(nodes), strings.Join(names, " "))
 }

@@ -43,7 +43,9 @@ const observationTime = 2 * time.Second
 
 // play simulates one failure. While a test client uses the cluster, play kills the members in victims, and then calls the
 // function recovery. It stops the client and returns it, so that the caller can read the client's request statistics.
-func (d *drill) play(ctx context.Context, c *throwaway.Cluster, name string, victims []*throwaway.Server, recovery func() error) (*client, error) {
+func (d *drill) play(
+	ctx context.Context, c *throwaway.Cluster, name string, victims []*throwaway.Server, recovery func() error,
+) (*client, error) {
 	client, err := newClient(ctx, c, name, d.Now)
 	if err != nil {
 		return nil, err

@@ -83,12 +83,15 @@ func (c *contents) addBlocker(id objects.ID, value []byte) {
 	case "apiservices.apiregistration.k8s.io":
 		var api apiService
 		if kubeobject.Decode(value, &api) == nil {
-			c.addService(id, api.Spec.Service, "everything in the API "+path.Join(api.Spec.Group, api.Spec.Version)+", and the deletion of namespaces")
+			groupVersion := path.Join(api.Spec.Group, api.Spec.Version)
+			c.addService(id, api.Spec.Service, "everything in the API "+groupVersion+", and the deletion of namespaces")
 		}
 	}
 }
 
-func (c *contents) addWebhook(id objects.ID, client admissionv1.WebhookClientConfig, policy *admissionv1.FailurePolicyType, rules []admissionv1.RuleWithOperations) {
+func (c *contents) addWebhook(
+	id objects.ID, client admissionv1.WebhookClientConfig, policy *admissionv1.FailurePolicyType, rules []admissionv1.RuleWithOperations,
+) {
 	if client.Service == nil || policy != nil && *policy == admissionv1.Ignore {
 		return
 	}

@@ -101,7 +101,8 @@ func initialCluster(name string, peerURLs []string) string {
 
 func (v *View) startAPIServer(s *source, h *Host) (commands []remote.Command) {
 	if servers := v.serversFor(s, h); !slices.Equal(servers, h.APIServer.Servers) {
-		commands = append(commands, etcdha("apiserver rewire", "--offline", "--file="+h.APIServer.File, "--etcd-servers="+strings.Join(servers, ",")))
+		commands = append(commands,
+			etcdha("apiserver rewire", "--offline", "--file="+h.APIServer.File, "--etcd-servers="+strings.Join(servers, ",")))
 	}
 	return append(commands, etcdha("host start", "apiserver"))
 }
@@ -117,7 +118,8 @@ func (v *View) serversFor(s *source, h *Host) []string {
 	kept := filter(h.APIServer.Servers, func(server string) bool {
 		m := dbfile.Member{ClientURLs: []string{server}}
 		on := v.hostOf(m)
-		return slices.Contains(clientURLs(members), server) || lists(members, m) || on != nil && v.shouldVote(on, s)
+		isListed := slices.Contains(clientURLs(members), server) || lists(members, m)
+		return isListed || on != nil && v.shouldVote(on, s)
 	})
 	if len(kept) > 0 {
 		return kept

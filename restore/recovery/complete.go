@@ -74,14 +74,16 @@ func (h *Host) lacksFiles() bool { return h.Etcd.Data == nil && h.Etcd.PathErr =
 // The learner may not have received the cluster's data yet.
 func (h *Host) isLearner(s *State) bool {
 	m, _ := h.memberIn(s.Members)
-	return m.IsLearner && h.Etcd.Data != nil && h.Etcd.Data.Member == m.ID && h.Etcd.Data.isSound()
+	ownsData := h.Etcd.Data != nil && h.Etcd.Data.Member == m.ID
+	return m.IsLearner && ownsData && h.Etcd.Data.isSound()
 }
 
 // apiServers returns the hosts whose kube-apiserver can use the cluster.
 func (v *View) apiServers(s *source) []*Host {
 	return v.where(func(h *Host) bool {
 		hasEtcd := !h.APIServer.Stacked || h.votes(s.state)
-		return h.APIServer.File != "" && hasEtcd && (h.APIServer.Ready || v.obstacle(h, nil) == nil)
+		isSetUp := h.APIServer.File != "" && hasEtcd
+		return isSetUp && (h.APIServer.Ready || v.obstacle(h, nil) == nil)
 	})
 }
 
@@ -124,7 +126,8 @@ func (v *View) startEvents(*source) (*Step, error) {
 	for _, h := range members {
 		cluster = append(cluster, initialCluster(h.Events.Name, h.Events.PeerURLs))
 	}
-	return newStep(ClearEvents, members, always(etcdha("host clear-events", "--restore-id="+v.RestoreID, "--initial-cluster="+strings.Join(cluster, ",")))), nil
+	clearEvents := etcdha("host clear-events", "--restore-id="+v.RestoreID, "--initial-cluster="+strings.Join(cluster, ","))
+	return newStep(ClearEvents, members, always(clearEvents)), nil
 }
 
 func (v *View) awaitAPIServers(all []*Host) *Step {

@@ -236,7 +236,8 @@ func (h *Host) votes(s *State) bool { return h.Etcd.Serving != nil && h.Etcd.Ser
 // hasSoundData reports whether the etcd of the host can start as a member of a cluster.
 func (h *Host) hasSoundData(s *State) bool {
 	d := h.Etcd.Data
-	return d != nil && d.isSound() && d.sameHistory(s) && slices.Contains(s.ids(), d.Member)
+	isSound := d != nil && d.isSound()
+	return isSound && d.sameHistory(s) && slices.Contains(s.ids(), d.Member)
 }
 
 // hasLostData reports whether the host is known to lack usable data of cluster s.

@@ -57,7 +57,9 @@ func (v *View) difference(a, b *Host) string {
 		return ""
 	case intersect(a.Etcd.PeerURLs, b.Etcd.PeerURLs):
 		return "the same peer URL"
-	case s.sameInstallation(t), s.sameIDs(t), a.Roster.isOf(t), b.Roster.isOf(s), v.wereListedTogether(slices.Concat(a.members(), b.members())):
+	case s.sameInstallation(t), s.sameIDs(t), a.Roster.isOf(t), b.Roster.isOf(s):
+		return ""
+	case v.wereListedTogether(slices.Concat(a.members(), b.members())):
 		return ""
 	}
 	return "different members"
@@ -232,7 +234,9 @@ func (v *View) checkTargetNamesMember(s *source) error {
 func (v *View) checkRebuiltCAs() error {
 	b := v.Backup
 	rebuilt := v.where(func(h *Host) bool {
-		return b.Files && b.Content != nil && h.state() != nil && v.replaces(h.state()) && differ(h.KubernetesCAs, b.Content.KubernetesCAs)
+		hasCAs := b.Files && b.Content != nil
+		isReplaced := h.state() != nil && v.replaces(h.state())
+		return hasCAs && isReplaced && differ(h.KubernetesCAs, b.Content.KubernetesCAs)
 	})
 	if len(rebuilt) == 0 {
 		return nil

@@ -66,13 +66,14 @@ func (h *Host) observeErr() error {
 func (h *Host) linkErr(to *Host) error {
 	url := first(to.Etcd.PeerURLs)
 	link := h.Links[url]
+	isRefused := link.State == Rejected || link.State == OtherCA
 	err := fmt.Errorf("%s cannot reach %s at %s: %s", h.Name, to.Name, url, link.Err)
 
 	switch {
 	case h == to:
 	case link.State == Blocked, link.State == Closed && to.Links[url].State == Answers:
 		return fail.WithHint(err, "fix the network or the firewall between the hosts")
-	case (link.State == Rejected || link.State == OtherCA) && !h.canRenew() && !to.canRenew():
+	case isRefused && !h.canRenew() && !to.canRenew():
 		return fail.WithHint(err, "compare the peer certificates and the clocks of both hosts")
 	}
 	return nil

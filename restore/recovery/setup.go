@@ -59,7 +59,8 @@ func (v *View) isNode(h *Host) bool {
 // isBare reports whether a node is new or was reset. A node whose setup was interrupted counts too: kubelet is set up last, so
 // its files are still missing.
 func (v *View) isBare(h *Host) bool {
-	return v.isNode(h) && h.APIServer.File == "" && (!h.Kubeadm.Certificates || !h.Kubeadm.Kubelet)
+	lacksFiles := !h.Kubeadm.Certificates || !h.Kubeadm.Kubelet
+	return v.isNode(h) && h.APIServer.File == "" && lacksFiles
 }
 
 // certify returns the step that writes the CAs and certificates on new or reset nodes. The step also writes etcd's
@@ -171,7 +172,8 @@ func setUpEtcd(on []*Host) (*Step, error) {
 func (v *View) setUpAPIServers(s *source) (*Step, error) {
 	without := v.where(func(h *Host) bool {
 		hasEtcd := h.Etcd.Name == "" || h.votes(s.state)
-		return v.isNode(h) && h.APIServer.File == "" && h.Kubeadm.Certificates && hasEtcd
+		isReady := h.Kubeadm.Certificates && hasEtcd
+		return v.isNode(h) && h.APIServer.File == "" && isReady
 	})
 
 	if err := v.checkTopologyIsKnown(s.state, without); err != nil {

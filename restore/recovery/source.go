@@ -106,7 +106,8 @@ func (v *View) withAttributes(s State) *State {
 func (v *View) sourceOnHosts() source {
 	serving := v.bestServing()
 	newest := v.bestData()
-	if serving != nil && (newest == nil || newest.sameHistory(serving) || !newest.outranks(serving)) {
+	isOutranked := func(s *State) bool { return newest != nil && !newest.sameHistory(s) && newest.outranks(s) }
+	if serving != nil && !isOutranked(serving) {
 		return source{modeServing, serving, v.where(func(h *Host) bool { return h.votes(serving) })}
 	}
 	if busy := v.where((*Host).isBusy); len(busy) > 0 {

@@ -165,7 +165,8 @@ func hasCode(err error, code int) bool {
 func explainList(t objects.Type, err error) error {
 	err = fmt.Errorf("list %s: %w", t, err)
 	// kube-apiserver has two messages for a value that it cannot decrypt. Kubernetes 1.37 uses the second.
-	if !strings.Contains(err.Error(), "unable to transform key") && !strings.Contains(err.Error(), "data from the storage is not transformable") {
+	if !strings.Contains(err.Error(), "unable to transform key") &&
+		!strings.Contains(err.Error(), "data from the storage is not transformable") {
 		return err
 	}
 	return fail.WithHint(fmt.Errorf("%w: %w", throwaway.ErrHost, err),

@@ -110,7 +110,8 @@ func memberContent(ctx context.Context, client *clientv3.Client, revision int64,
 func (c *contentSum) addRange(ctx context.Context, client *clientv3.Client, revision int64, next, end string) error {
 	for {
 		pageCtx, cancel := context.WithTimeout(ctx, requestTimeout)
-		resp, err := client.Get(pageCtx, next, clientv3.WithRange(end), clientv3.WithRev(revision), clientv3.WithLimit(pageKeys), clientv3.WithSerializable())
+		resp, err := client.Get(pageCtx, next,
+			clientv3.WithRange(end), clientv3.WithRev(revision), clientv3.WithLimit(pageKeys), clientv3.WithSerializable())
 		cancel()
 		if err != nil {
 			return err

@@ -123,7 +123,9 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 // snapshot. The returned checks are v's checks, followed by the rehearsal's checks.
 //
 // A damaged snapshot is not restored. An encrypted snapshot that could not be read is an error.
-func RunVerified(ctx context.Context, v *snapshot.Verification, plain io.ReaderAt, size int64, o Options) (snapshot.Checks, []string, error) {
+func RunVerified(
+	ctx context.Context, v *snapshot.Verification, plain io.ReaderAt, size int64, o Options,
+) (snapshot.Checks, []string, error) {
 	if o.OnCheck != nil {
 		for _, check := range v.Checks {
 			o.OnCheck(check)

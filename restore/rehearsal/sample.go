@@ -135,8 +135,8 @@ func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *sampl
 	}
 
 	kv := resp.Kvs[0]
-	if sha256.Sum256(kv.Value) != w.sum || kv.ModRevision != w.kv.ModRevision || kv.CreateRevision != w.kv.CreateRevision ||
-		kv.Version != w.kv.Version || kv.Lease != w.kv.Lease {
+	sameHistory := kv.ModRevision == w.kv.ModRevision && kv.CreateRevision == w.kv.CreateRevision && kv.Version == w.kv.Version
+	if sha256.Sum256(kv.Value) != w.sum || !sameHistory || kv.Lease != w.kv.Lease {
 		return fmt.Errorf("key %q differs from its value in the snapshot", key)
 	}
 	return nil

@@ -61,7 +61,10 @@ type db struct {
 // fetch writes the db of a backup to a new file, and returns its state.
 func fetch(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup, path string) (State, error) {
 	revision := b.Period().Last
-	state := State{Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, Backup: b.ID, Version: b.Member.Version, Base: revision, Revision: revision, Proven: revision, Time: b.Started, Complete: b.Started}
+	state := State{
+		Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, Backup: b.ID, Version: b.Member.Version,
+		Base: revision, Revision: revision, Proven: revision, Time: b.Started, Complete: b.Started,
+	}
 
 	// Check the identity first, because Fetch would download the whole backup even if it cannot decrypt it.
 	if b.Encryption != nil {

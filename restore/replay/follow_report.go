@@ -97,7 +97,9 @@ func (f *follower) report(ctx context.Context, failure error) {
 
 	isFirst := f.reportAfter.IsZero()
 	f.reportAfter = f.Now().Add(reportEvery)
-	err := f.store(ctx, Report{Format: snapshot.Format, Name: f.Name, Time: f.Now().UTC(), Revision: s.Revision, Complete: s.Complete, Problem: problem})
+	err := f.store(ctx, Report{
+		Format: snapshot.Format, Name: f.Name, Time: f.Now().UTC(), Revision: s.Revision, Complete: s.Complete, Problem: problem,
+	})
 	if err != nil && isFirst {
 		f.Log.Info("cannot store the standby's report, so the primary site's status page will not show this standby", "error", err)
 	}

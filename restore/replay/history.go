@@ -106,7 +106,9 @@ func (h *History) Periods() (periods []snapshot.Period) {
 	for _, s := range h.spans {
 		if bases := h.bases(s, s.Last); len(bases) > 0 {
 			oldest := bases[len(bases)-1]
-			periods = append(periods, snapshot.Period{Lineage: h.Lineage(), Since: oldest.Started, Until: s.Until, First: revisionOf(oldest), Last: s.Last})
+			periods = append(periods, snapshot.Period{
+				Lineage: h.Lineage(), Since: oldest.Started, Until: s.Until, First: revisionOf(oldest), Last: s.Last,
+			})
 		}
 	}
 	return periods
@@ -144,7 +146,11 @@ func (h *History) Now() (*Moment, error) {
 	for _, p := range h.unread {
 		listed := snapshot.Listing{ID: p.ID}
 		began, _ := listed.Began()
-		if own := p.Lineage == h.Lineage(); own && snapshot.HighestRevision([]snapshot.Listing{listed}) > revision || !own && began.After(until) {
+		isNewer := began.After(until)
+		if p.Lineage == h.Lineage() {
+			isNewer = snapshot.HighestRevision([]snapshot.Listing{listed}) > revision
+		}
+		if isNewer {
 			return nil, fail.WithHint(fmt.Errorf(
 				"the newest data is not available: backup %s is newer than the change log, and that backup cannot be read: %w", p.ID, p.Err),
 				provenHint, revision)

@@ -23,7 +23,9 @@ func (d *db) putLease(id, ttl int64) error {
 
 	key := binary.BigEndian.AppendUint64(nil, uint64(id))
 	var had leasepb.Lease
-	if value := leases.Get(key); value != nil && proto.Unmarshal(value, &had) == nil && (ttl == 0 || ttl == had.TTL) {
+	stored := leases.Get(key)
+	isStored := stored != nil && proto.Unmarshal(stored, &had) == nil
+	if isStored && (ttl == 0 || ttl == had.TTL) {
 		return nil
 	}
 

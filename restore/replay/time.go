@@ -103,7 +103,9 @@ func (h *History) Spans(since time.Time) []changelog.Span {
 // ForEachChange calls fn for each record of a span, starting at approximately the given time. It needs no backup. fn
 // also receives the earliest and the latest time at which the record may have been written. The earliest time is zero
 // if unknown.
-func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since time.Time, fn func(r dbfile.Record, from, to time.Time) error) error {
+func (h *History) ForEachChange(
+	ctx context.Context, s changelog.Span, since time.Time, fn func(r dbfile.Record, from, to time.Time) error,
+) error {
 	before := s.First - 1
 	// Ignore the error. If it matters, reading the log below fails too.
 	if readings, _ := h.log.ReadingsAt(ctx, s, since); len(readings) > 0 {

@@ -59,8 +59,12 @@ func (c *Cluster) ownSetup() *etcdflags.Setup {
 func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 	pod := StaticPod()
 	unit := Unit()
-	switch own := s.Owner().Cluster; {
-	case named == "" && s.IsManaged() && !s.UsesSQLite() && (own == 0 || own == c.ID):
+	own := s.Owner().Cluster
+	mayBeThisCluster := own == 0 || own == c.ID
+	usesInstaller := named == "" && s.IsManaged() && !s.UsesSQLite()
+
+	switch {
+	case usesInstaller && mayBeThisCluster:
 		c.Installer = s.Installer
 	case named == membership.RenderStaticPod, named == "" && s.Image != "":
 		c.Etcd = pod

@@ -23,13 +23,15 @@ func (c *Cluster) restore(source string, flags ...string) string {
 
 	words := append([]string{"etcdha restore " + source}, flags...)
 	words = append(words, strings.Fields(c.storeFlags)...)
-	words = append(words, `--name="$MEMBER"`, "--initial-cluster="+alone, `--initial-advertise-peer-urls="$PEER_URL"`, flag("data-dir", c.DataDir))
+	words = append(words, `--name="$MEMBER"`, "--initial-cluster="+alone, `--initial-advertise-peer-urls="$PEER_URL"`,
+		flag("data-dir", c.DataDir))
 
 	if c.WALDir != "" {
 		words = append(words, flag("wal-dir", c.WALDir))
 	}
 	if c.Etcd.Form == unit { // a new disk belongs to root, and etcd often runs as another user
-		words = append(words, `--owner="$(systemctl show -p User --value `+strings.TrimSuffix(filepath.Base(c.Etcd.File), ".service")+` | grep . || echo root)"`)
+		service := strings.TrimSuffix(filepath.Base(c.Etcd.File), ".service")
+		words = append(words, `--owner="$(systemctl show -p User --value `+service+` | grep . || echo root)"`)
 	}
 	if c.Kubernetes {
 		words = append(words, "--kubernetes")

@@ -57,7 +57,8 @@ func (t *runner) describe(m *throwaway.Server) *Cluster {
 	c.Stacked = false
 
 	c.Connection = []string{
-		"ETCDCTL_ENDPOINTS=" + strings.Join(config.Endpoints, ","), "ETCDCTL_CACERT=" + config.CACert, "ETCDCTL_CERT=" + config.Cert, "ETCDCTL_KEY=" + config.Key,
+		"ETCDCTL_ENDPOINTS=" + strings.Join(config.Endpoints, ","),
+		"ETCDCTL_CACERT=" + config.CACert, "ETCDCTL_CERT=" + config.Cert, "ETCDCTL_KEY=" + config.Key,
 	}
 	return &c
 }
@@ -141,7 +142,8 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
 // applies to all ETCDHA_ and ETCDCTL_ variables except ETCDHA_SPOOL_DIR. They point to the real cluster, and some would
 // override the runbook's settings.
 func isUserSetting(variable string) bool {
-	return strings.HasPrefix(variable, "ETCDCTL_") || strings.HasPrefix(variable, "ETCDHA_") && !strings.HasPrefix(variable, "ETCDHA_SPOOL_DIR=")
+	isOfEtcdha := strings.HasPrefix(variable, "ETCDHA_") && !strings.HasPrefix(variable, "ETCDHA_SPOOL_DIR=")
+	return strings.HasPrefix(variable, "ETCDCTL_") || isOfEtcdha
 }
 
 var assignment = regexp.MustCompile(`^[A-Z]+=\S*$`)

@@ -43,10 +43,14 @@ func newBase(c *check, h *history) *base {
 func (b *base) rewind(h *history) {
 	c := b.check
 	a, _ := c.anchorsAround(b.revision)
-	hasState := a.index != 0 && a.index >= h.diverged && a.revision >= c.CompactRevision && !c.wrongIndex
+	isAnchored := a.index != 0 && a.index >= h.diverged
+	hasState := isAnchored && a.revision >= c.CompactRevision && !c.wrongIndex
 	sameRules := h.ruleChanges.upTo(c.RaftIndex).lastIndex() <= a.index
+	if !hasState || !sameRules {
+		return
+	}
 
-	if hasState && sameRules && h.covers(a.index, min(c.RaftIndex, h.last.Index)) && h.covers(a.index, a.index+uint64(b.revision-a.revision)) {
+	if h.covers(a.index, min(c.RaftIndex, h.last.Index)) && h.covers(a.index, a.index+uint64(b.revision-a.revision)) {
 		b.revision = a.revision
 		b.index = a.index
 		b.detached = false
@@ -62,7 +66,12 @@ func (b *base) reaches(index uint64) bool { return b != nil && !b.detached && b.
 // isIntact reports whether the base needs no repair.
 func (b *base) isIntact() bool {
 	c := b.check
-	return c == nil || c.tree.err() == nil && c.err == nil && len(c.donors) == 0 && b.index == c.RaftIndex
+	if c == nil {
+		return true
+	}
+
+	isUndamaged := c.tree.err() == nil && c.err == nil
+	return isUndamaged && len(c.donors) == 0 && b.index == c.RaftIndex
 }
 
 // isBetter reports whether b recovers more data than other. In a tie, an intact base wins. Either base may be nil.
@@ -138,7 +147,8 @@ func (p *Plan) markDivergence() {
 	for _, t := range p.trees() {
 		if c := t.ownCheck; p.isOwn(t.file) {
 			h.diverged = max(h.diverged, c.diverged)
-			h.bootstrapped = h.bootstrapped && c.diverged == 0 && (c.newestPut == 0 || c.logged > 0)
+			isEmptyOrLogged := c.newestPut == 0 || c.logged > 0
+			h.bootstrapped = h.bootstrapped && c.diverged == 0 && isEmptyOrLogged
 		}
 	}
 }

@@ -71,7 +71,9 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 	// A db is incomplete if its newest record is older than its last compaction. There is one exception: in etcd before
 	// 3.5.16, a compaction could remove the newest record. Kubernetes never compacts up to the newest revision, so the rule
 	// holds for a Kubernetes db with any etcd version.
-	if c.previous.Main < m.CompactRevision && m.CompactRevision > 1 && (m.StorageVersion != "" || c.kubernetes) && !c.missing.has(noEnd) {
+	endsEarly := c.previous.Main < m.CompactRevision && m.CompactRevision > 1
+	keepsNewest := m.StorageVersion != "" || c.kubernetes
+	if endsEarly && keepsNewest && !c.missing.has(noEnd) {
 		c.contradict(1, noEnd, "the db is incomplete: it ends at revision %d, before the revision of its last compaction",
 			c.previous.Main)
 	}
@@ -118,7 +120,9 @@ func (c *checker) add(r mergedRecord) {
 // checkSequence checks that no revision after the compaction is skipped.
 func (c *checker) checkSequence(r dbfile.Record) {
 	before := max(c.previous.Main, c.CompactRevision, 1)
-	follows := r.Main == before+1 && r.Sub == 0 || r.Main == c.previous.Main && r.Sub == c.previous.Sub+1
+	beginsNext := r.Main == before+1 && r.Sub == 0
+	continuesPrevious := r.Main == c.previous.Main && r.Sub == c.previous.Sub+1
+	follows := beginsNext || continuesPrevious
 	if r.Main <= c.CompactRevision || follows || c.missing.has(min(before+1, r.Main)) {
 		return
 	}

@@ -93,7 +93,8 @@ func (c *check) fitsLog() bool {
 // compareWithLog checks that the db contains exactly the writes of the raft entries up to its consistent index.
 func (c *checker) compareWithLog(ctx context.Context) error {
 	last, end := c.anchorsAround(noEnd)
-	isAhead := len(c.anchors) > 1 && last.index > end.index && last.revision == c.logged && !c.unlogged.has(last.revision+1)
+	endsAtAnchor := last.revision == c.logged && !c.unlogged.has(last.revision+1)
+	isAhead := len(c.anchors) > 1 && last.index > end.index && endsAtAnchor
 	c.wrongIndex = isAhead || c.history.contradicts(c.applied())
 	if c.wrongIndex {
 		c.recordError("the db does not match entry %d of the raft log", c.RaftIndex)
@@ -179,7 +180,10 @@ func similarPuts(ctx context.Context, among entries, r dbfile.Record) (similar [
 	err = among.forEachRequest(ctx, func(_ entry, request *etcdserverpb.InternalRaftRequest) {
 		for _, w := range writesOf(request) {
 			sameSize := w.put != nil && len(w.put.Value) == len(r.Value)
-			if sameSize && len(similar) < 2 && (bytes.Equal(w.key, r.Key) || bytes.Equal(w.put.Value, r.Value)) {
+			if !sameSize || len(similar) >= 2 {
+				continue
+			}
+			if bytes.Equal(w.key, r.Key) || bytes.Equal(w.put.Value, r.Value) {
 				similar = append(similar, patch{w.put})
 			}
 		}
@@ -264,7 +268,8 @@ func (c *checker) checkEnd(ctx context.Context) error {
 // lacks reports whether w should have succeeded, but left no record after the given revision.
 func (c *checker) lacks(w write, since int64) bool {
 	revision, exists := c.newest.get(w.key)
-	if revision > since || isPartial(w.put) || len(c.missing) > 0 && !exists {
+	mayBeInGap := len(c.missing) > 0 && !exists
+	if revision > since || isPartial(w.put) || mayBeInGap {
 		return false
 	}
 
@@ -273,7 +278,8 @@ func (c *checker) lacks(w write, since int64) bool {
 	}
 	holds := w.expects == unconditional || w.expects == revision
 	if w.put == nil {
-		return holds && exists && (len(w.end) == 0 || w.deletes(string(w.key)))
+		deletesKey := len(w.end) == 0 || w.deletes(string(w.key))
+		return holds && exists && deletesKey
 	}
 
 	_, leased := c.leases[w.put.Lease]

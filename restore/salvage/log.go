@@ -135,7 +135,8 @@ func (l *log) readFile(name string, isLast bool) error {
 
 	// etcd preallocates the last WAL file, so a file without trailing zeros was truncated. The exception is a file that
 	// etcd has truncated during its own repair. etcd then leaves a ".broken" copy of the file.
-	isCut := end == 0 || isLast && used == info.Size() && !fileutil.Exist(name+".broken")
+	isTruncated := isLast && used == info.Size() && !fileutil.Exist(name+".broken")
+	isCut := end == 0 || isTruncated
 	if used > end || isCut {
 		l.markGap()
 	}

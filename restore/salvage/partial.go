@@ -190,7 +190,8 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 		revision, exists := p.newest.get(r.Key)
 		_, edited := p.edits[string(r.Key)]
 		_, again := written.Get(r.Key)
-		isNewest := exists && revision == r.Main && r.Version > 0 && !edited
+		isNewestPut := exists && revision == r.Main && r.Version > 0
+		isNewest := isNewestPut && !edited
 		_, isDoubtful := p.doubts[string(r.Key)]
 		isLeftOut := isDoubtful || p.isDeleted(string(r.Key), r.Lease)
 		if isNewest && !isLeftOut && !again {
@@ -209,7 +210,9 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 	revision := max(p.revision, 1)
 	err := p.history.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
 		for _, w := range writesOf(r) {
-			if last := p.edits[string(w.key)]; last.index == e.Index && w.put != nil && !last.deletes && !p.hasExpired(last.lease) {
+			last := p.edits[string(w.key)]
+			isLastPut := last.index == e.Index && w.put != nil && !last.deletes
+			if isLastPut && !p.hasExpired(last.lease) {
 				revision++
 				record := dbfile.Record{Main: revision, CreateRevision: revision, Version: 1}
 				b.add(patch{w.put}.apply(dbfile.RawRecord{Record: record, RawKey: revisionKey(revision)}))

@@ -159,8 +159,17 @@ func hadLaxAuth(txn *etcdserverpb.TxnRequest) bool {
 // attributes and downgrades are excluded, because they concern only the old cluster. Compactions are excluded, because
 // the restored member runs them when it starts.
 func changesData(r *etcdserverpb.InternalRaftRequest) bool {
-	return r.Compaction == nil && r.ClusterVersionSet == nil && r.ClusterMemberAttrSet == nil && r.DowngradeInfoSet == nil && r.DowngradeVersionTest == nil &&
-		r.Range == nil && r.Authenticate == nil && r.AuthStatus == nil && r.AuthUserGet == nil && r.AuthRoleGet == nil && r.AuthUserList == nil && r.AuthRoleList == nil
+	switch {
+	case r.Compaction != nil:
+		return false
+	case r.ClusterVersionSet != nil, r.ClusterMemberAttrSet != nil, r.DowngradeInfoSet != nil, r.DowngradeVersionTest != nil:
+		return false
+	case r.Range != nil, r.Authenticate != nil, r.AuthStatus != nil:
+		return false
+	case r.AuthUserGet != nil, r.AuthRoleGet != nil, r.AuthUserList != nil, r.AuthRoleList != nil:
+		return false
+	}
+	return true
 }
 
 // finish sets the db's consistent index to the given position. It also schedules the given compaction if that compaction

@@ -60,7 +60,9 @@ func writesOf(r *etcdserverpb.InternalRaftRequest) []write {
 	return appendWrites(nil, r.Put, r.DeleteRange, r.Txn)
 }
 
-func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserverpb.DeleteRangeRequest, txn *etcdserverpb.TxnRequest) []write {
+func appendWrites(
+	all []write, put *etcdserverpb.PutRequest, deletion *etcdserverpb.DeleteRangeRequest, txn *etcdserverpb.TxnRequest,
+) []write {
 	if put != nil {
 		all = append(all, write{key: put.Key, put: put, expects: unconditional})
 	}
@@ -101,7 +103,8 @@ func expectation(compares []*etcdserverpb.Compare, key []byte) int64 {
 
 	c := compares[0]
 	onlyOwnKey := len(compares) == 1 && bytes.Equal(c.GetKey(), key) && len(c.GetRangeEnd()) == 0
-	if onlyOwnKey && c.GetTarget() == etcdserverpb.Compare_MOD && c.GetResult() == etcdserverpb.Compare_EQUAL && c.GetModRevision() >= 0 {
+	expectsRevision := c.GetTarget() == etcdserverpb.Compare_MOD && c.GetResult() == etcdserverpb.Compare_EQUAL
+	if onlyOwnKey && expectsRevision && c.GetModRevision() >= 0 {
 		return c.GetModRevision()
 	}
 	return otherCondition

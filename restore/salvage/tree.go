@@ -82,7 +82,8 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 
 	for _, state := range dbfile.OpenDamaged(ctx, f, f.Size()) {
 		// The tree of the previous commit is not needed if the newest tree is intact.
-		if len(f.trees) > 0 && f.err == nil && f.trees[0].err() == nil && f.trees[0].beginsLike(ctx, state) {
+		isNewestIntact := len(f.trees) > 0 && f.err == nil && f.trees[0].err() == nil
+		if isNewestIntact && f.trees[0].beginsLike(ctx, state) {
 			break
 		}
 
@@ -96,7 +97,8 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 		f.trees = append(f.trees, t)
 	}
 
-	if f.err == nil && report.RaftIndex == 0 && (report.Records > 0 || len(f.trees) > 0) {
+	lacksIndex := f.err == nil && report.RaftIndex == 0
+	if lacksIndex && (report.Records > 0 || len(f.trees) > 0) {
 		f.err = errors.New("the db does not record its last applied raft entry")
 	}
 	return context.Cause(ctx)

@@ -121,9 +121,13 @@ func (p *Plan) judgePartial(ctx context.Context) (err error) {
 
 // canDonate reports whether f belongs to this cluster, so that a partial result may use its raw pages.
 func (p *Plan) canDonate(f *dbFile) bool {
+	if f.Size() <= 0 {
+		return false
+	}
+
 	isOfFile := func(t *tree) bool { return t.file == f }
 	isMerged := p.fullest != nil && (isOfFile(p.fullest.tree) || slices.ContainsFunc(p.fullest.others, isOfFile))
-	return f.Size() > 0 && (isMerged || f.isSnapshot || p.isOwn(f))
+	return isMerged || f.isSnapshot || p.isOwn(f)
 }
 
 // source returns the checked tree that the result is built from, or nil.
@@ -173,7 +177,8 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 		p.Survivors = 0
 		for _, m := range p.Members {
 			isOnlyMember := m.Member == 0 && m == p.Members[0] && len(now.listed) == 1
-			if (now.voters[m.Member] || isOnlyMember) && !m.log.cutOff && !m.forked {
+			isVoter := now.voters[m.Member] || isOnlyMember
+			if isVoter && !m.log.cutOff && !m.forked {
 				p.Survivors++
 			}
 		}
@@ -184,7 +189,8 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 	for _, m := range p.Members {
 		m.Name = now.listed[m.Member].Name
 		isListed := now.voters[m.Member] || now.learners[m.Member]
-		if m.forked || m.Member != 0 && p.Voters > 0 && !isListed {
+		isOutsider := m.Member != 0 && p.Voters > 0 && !isListed
+		if m.forked || isOutsider {
 			p.Strangers = append(p.Strangers, m)
 		}
 	}

@@ -203,7 +203,9 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 		}
 	})
 
-	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
+	c := p.base.check
+	reachedDB := err == nil && c != nil && p.base.reaches(c.RaftIndex)
+	if reachedDB && m.kv.Rev() < c.newestPut {
 		err = p.inconsistentDB(fmt.Errorf(
 			"the db is ahead of the raft log: the db contains revision %d, but a replay of the log ends at revision %d",
 			c.newestPut, m.kv.Rev()))

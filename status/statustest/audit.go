@@ -55,7 +55,9 @@ func auditFailed(c *status.Cluster) {
 	}
 
 	found("api-endpoint", status.AuditFinding{Verdict: "fail", Text: text, Remedy: remedy})
-	found("backup-rehearsed", status.AuditFinding{Verdict: "fail", Text: "no backup was ever rehearsed", Remedy: "etcdha restore rehearse latest"})
+	found("backup-rehearsed", status.AuditFinding{
+		Verdict: "fail", Text: "no backup was ever rehearsed", Remedy: "etcdha restore rehearse latest",
+	})
 	found("backup-locked", status.AuditFinding{Verdict: "warn", Text: "no lock is seen on the newest backup in s3://backups/etcd",
 		Remedy: "add to the store URL: lock-mode=COMPLIANCE&lock-for=30d"})
 

@@ -28,7 +28,8 @@ func (s Situation) Cluster(name string) status.Cluster {
 var Situations = []Situation{
 	{"healthy", status.Safe, "can restore to 21 minutes ago", func(*status.Cluster) {}},
 	{"fresh start", status.Warning, "not been checked yet", func(c *status.Cluster) {
-		*c = status.Cluster{Name: c.Name, Since: Now.Add(-time.Second), Jobs: []status.Job{{Name: jobname.Snapshot, Schedule: "0 * * * *", Next: Now.Add(time.Second)}},
+		*c = status.Cluster{Name: c.Name, Since: Now.Add(-time.Second),
+			Jobs:        []status.Job{{Name: jobname.Snapshot, Schedule: "0 * * * *", Next: Now.Add(time.Second)}},
 			Observation: status.Observation{Stores: []status.Store{{Name: "s3", URL: "s3://backups/etcd"}}}}
 	}},
 	{"no backup", status.Danger, "there is no backup", func(c *status.Cluster) {
@@ -110,7 +111,8 @@ var Situations = []Situation{
 			{Severity: "warning", Code: "quorum-at-limit", Involves: "m2",
 				Text:   "etcd member m2 is down. One more failure will stop the cluster",
 				Remedy: "run on a host of the cluster: etcdha recover"},
-			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused", Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
+			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused",
+				Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
 		}
 	}},
 	{"one voter", status.Safe, "stops if its only voter fails", func(c *status.Cluster) {
@@ -140,7 +142,8 @@ var Situations = []Situation{
 		c.Emergency = &status.Emergency{Member: "m1", Since: Now.Add(-12 * time.Minute)}
 	}},
 	{"two clusters", status.Danger, "https://10.0.0.13:2379 is of another cluster", func(c *status.Cluster) {
-		c.Findings = []status.Finding{{Severity: "critical", Code: "other-cluster", Text: "https://10.0.0.13:2379 is of another cluster, 8d1e2f3a4b5c6d7e",
+		c.Findings = []status.Finding{{Severity: "critical", Code: "other-cluster",
+			Text:   "https://10.0.0.13:2379 is of another cluster, 8d1e2f3a4b5c6d7e",
 			Remedy: "a member that began a cluster of its own has to be replaced"}}
 	}},
 	{"data lost", status.Danger, "the cluster has lost its data: m1 has revision 812, but backup", func(c *status.Cluster) {
@@ -150,7 +153,8 @@ var Situations = []Situation{
 	}},
 	{"suspicious", status.Warning, "the newest backup in s3 is suspicious and is skipped", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) {
-			s.Backups[len(s.Backups)-1].Suspicious = "has 74 keys and revision 900,000; 20260731T130000Z-r899000-9f3a had 31,204 and revision 899,000"
+			s.Backups[len(s.Backups)-1].Suspicious = "has 74 keys and revision 900,000; " +
+				"20260731T130000Z-r899000-9f3a had 31,204 and revision 899,000"
 		})
 	}},
 	{"unreachable", status.Danger, "the members cannot be checked: dial 10.0.0.11:2379", func(c *status.Cluster) {
@@ -161,12 +165,16 @@ var Situations = []Situation{
 		c.Observed = Now.Add(-20 * time.Minute)
 		eachStore(c, func(s *status.Store) { s.Read = c.Observed })
 	}},
-	{"store stale", status.Warning, "the store s3 was last read 20 minutes ago", func(c *status.Cluster) { c.Stores[0].Read = Now.Add(-20 * time.Minute) }},
+	{"store stale", status.Warning, "the store s3 was last read 20 minutes ago", func(c *status.Cluster) {
+		c.Stores[0].Read = Now.Add(-20 * time.Minute)
+	}},
 	{"store never read", status.Danger, "store local has not been read yet", func(c *status.Cluster) {
 		c.Stores[1].Read,
 			c.Stores[1].Backups = time.Time{}, nil
 	}},
-	{"store new", status.Safe, "can restore to 21 minutes ago", func(c *status.Cluster) { c.Stores[1].Backups, c.Since = nil, Now.Add(-30*time.Minute) }},
+	{"store new", status.Safe, "can restore to 21 minutes ago", func(c *status.Cluster) {
+		c.Stores[1].Backups, c.Since = nil, Now.Add(-30*time.Minute)
+	}},
 	{"nothing taken yet", status.Warning, "there is no backup yet", func(c *status.Cluster) {
 		c.Since, c.Job(jobname.Snapshot).Last = Now.Add(-30*time.Minute), nil
 		eachStore(c, func(s *status.Store) { s.Backups = nil })
@@ -193,13 +201,17 @@ var Situations = []Situation{
 	{"verification interrupted", status.Warning, "verify failed", func(c *status.Cluster) {
 		failed(c.Job(jobname.Verify), "deadline", "the deadline of 24h has passed", "")
 	}},
-	{"one store down", status.Warning, "the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Err, c.Stores[0].Hint = "list: 503 Service Unavailable", "" }},
+	{"one store down", status.Warning, "the store s3 cannot be read", func(c *status.Cluster) {
+		c.Stores[0].Err, c.Stores[0].Hint = "list: 503 Service Unavailable", ""
+	}},
 	{"tampering", status.Danger, "in the store s3, 2 locked backups were deleted", func(c *status.Cluster) {
 		c.Stores[0].Tampering = status.Tampering{Searched: true, Backups: 2, What: "2 locked backups were deleted"}
 	}},
 	{"credentials expire", status.Warning, "the credentials for store s3 expire in 5 days",
 		func(c *status.Cluster) { c.Stores[0].Expires = Now.Add(5 * day) }},
-	{"store behind", status.Danger, "the newest backups are not in the store local", func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:20] }},
+	{"store behind", status.Danger, "the newest backups are not in the store local", func(c *status.Cluster) {
+		c.Stores[1].Backups = c.Stores[1].Backups[:20]
+	}},
 	{"unread entry", status.Warning, "1 entry in the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Unread = 1 }},
 	{"new keys", status.Warning, "is not encrypted to exactly the configured keys: it was saved on node-a", func(c *status.Cluster) {
 		eachBackup(c, func(b *status.Backup) { b.Mismatch, b.Writer = status.OtherRecipients, "on node-a by etcdha v0.9.0" })
@@ -217,9 +229,15 @@ var Situations = []Situation{
 	{"all stores down for a moment", status.Warning, "no store can be read", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Err = "list: 503 Service Unavailable" })
 	}},
-	{"certificate near", status.Warning, `the certificate "server of m1" expires in 20 days`, func(c *status.Cluster) { c.Certificates[1].Expires = Now.Add(20 * day) }},
-	{"certificate nearer", status.Danger, `the certificate "client" expires in 3 days`, func(c *status.Cluster) { c.Certificates[0].Expires = Now.Add(3 * day) }},
-	{"certificate expired", status.Danger, `the certificate "client" has expired 5 hours ago`, func(c *status.Cluster) { c.Certificates[0].Expires = Now.Add(-5 * time.Hour) }},
+	{"certificate near", status.Warning, `the certificate "server of m1" expires in 20 days`, func(c *status.Cluster) {
+		c.Certificates[1].Expires = Now.Add(20 * day)
+	}},
+	{"certificate nearer", status.Danger, `the certificate "client" expires in 3 days`, func(c *status.Cluster) {
+		c.Certificates[0].Expires = Now.Add(3 * day)
+	}},
+	{"certificate expired", status.Danger, `the certificate "client" has expired 5 hours ago`, func(c *status.Cluster) {
+		c.Certificates[0].Expires = Now.Add(-5 * time.Hour)
+	}},
 	{"near quota", status.Warning, "the db on m3 uses 85 % of its quota",
 		func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 85 / 100 }},
 	{"at quota", status.Danger, "the db on m3 uses 97 % of its quota",

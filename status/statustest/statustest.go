@@ -78,7 +78,8 @@ func Backups(now time.Time) []status.Backup {
 		at := hour.Add(-age).Add(2 * time.Minute)
 		days := int64(age / day)
 		b := status.Backup{
-			ID: at.Format("20060102T150405Z") + fmt.Sprintf("-r%d", 48_211_000-days*90_000-int64(age/time.Hour)%24*3_700), Lineage: "cdf818194e3a8c32-0a1b2c3d",
+			ID:      at.Format("20060102T150405Z") + fmt.Sprintf("-r%d", 48_211_000-days*90_000-int64(age/time.Hour)%24*3_700),
+			Lineage: "cdf818194e3a8c32-0a1b2c3d",
 			Started: at, Finished: at.Add(9*time.Second + time.Duration(age/time.Hour*37%5)*time.Second),
 			Revision: 48_211_000 - days*90_000, DBSize: 1288490188 - days*6<<20 - int64(age/time.Hour)*37%11<<19, StoredSize: 310 << 20,
 			Member: []string{"m2", "m3"}[int(age/time.Hour)%2], Rung: rung,
@@ -145,7 +146,8 @@ func Jobs(cluster string) []status.Job {
 		attempts int
 		summary  string
 	}{
-		{jobname.Snapshot, "0 * * * *", time.Hour, 2 * time.Minute, 11 * time.Second, 1, "1.2 GiB at revision 48211000, from m2, in s3 and local"},
+		{jobname.Snapshot, "0 * * * *", time.Hour, 2 * time.Minute, 11 * time.Second, 1,
+			"1.2 GiB at revision 48211000, from m2, in s3 and local"},
 		{jobname.VerifySample, "30 4 * * *", day, 4*time.Hour + 30*time.Minute, 95 * time.Second, 1, "9 backups, 2.1 GiB read"},
 		{jobname.Verify, "0 2 * * 0", 7 * day, 2 * time.Hour, 11 * time.Minute, 2, "49 backups verified"},
 		{jobname.Rehearse, "20 2 * * *", day, 2*time.Hour + 20*time.Minute, 9 * time.Second, 1, "16 stages passed with 3 members"},

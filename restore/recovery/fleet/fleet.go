@@ -175,7 +175,8 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 	for i, err := range parallel(all, func(c *hostConn) error { return f.fetchReport(ctx, c, q) }) {
 		h := &all[i].report
 		if errors.Is(err, remote.ErrDisconnected) {
-			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: slices.Concat(h.Aliases, etcdclient.Hosts(h.Etcd.PeerURLs...)), Named: true, Err: err})
+			addresses := slices.Concat(h.Aliases, etcdclient.Hosts(h.Etcd.PeerURLs...))
+			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: addresses, Named: true, Err: err})
 			continue
 		}
 

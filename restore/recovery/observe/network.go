@@ -88,7 +88,8 @@ func probePeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery
 	value := func(name string) string { return setup.OnHost(setup.Value(name)) }
 	config := etcdclient.Config{
 		CACert: value("peer-trusted-ca-file"),
-		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")), Key: cmp.Or(value("peer-client-key-file"), value("peer-key-file")),
+		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")),
+		Key:    cmp.Or(value("peer-client-key-file"), value("peer-key-file")),
 	}
 
 	// There is no peer certificate if this host has no etcd member, or if its member uses --peer-auto-tls, which does not
@@ -108,13 +109,17 @@ func probePeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery
 
 	var members []dbfile.Member
 	_ = json.Unmarshal(body, &members) // on error, HasData stays false
-	link.HasData = slices.ContainsFunc(members, func(m dbfile.Member) bool { return slices.Contains(m.PeerURLs, url) && len(m.ClientURLs) > 0 })
+	link.HasData = slices.ContainsFunc(members, func(m dbfile.Member) bool {
+		return slices.Contains(m.PeerURLs, url) && len(m.ClientURLs) > 0
+	})
 	return link
 }
 
 // withQuorum calls fn if a voter with a quorum serves at the client URL. It returns an error only if TLS or the login
 // fails, in which case the member's state is unknown.
-func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn func(context.Context, *clientv3.Client, *recovery.State)) error {
+func withQuorum(
+	ctx context.Context, config etcdclient.Config, url string, fn func(context.Context, *clientv3.Client, *recovery.State),
+) error {
 	switch link, _ := get(ctx, config, url, "/version"); link.State {
 	case recovery.Rejected, recovery.OtherCA:
 		return errors.New(link.Err)
@@ -167,10 +172,14 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 		return nil, err
 	}
 
-	s := &recovery.State{Cluster: status.Header.ClusterId, Member: status.Header.MemberId, Revision: status.Header.Revision, Size: status.DbSize}
+	s := &recovery.State{
+		Cluster: status.Header.ClusterId, Member: status.Header.MemberId, Revision: status.Header.Revision, Size: status.DbSize,
+	}
 	s.Storage = status.StorageVersion
 	for _, m := range list.Members {
-		s.Members = append(s.Members, dbfile.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner})
+		s.Members = append(s.Members, dbfile.Member{
+			ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner,
+		})
 	}
 
 	keys, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(maxEmptyKeys))
