@@ -1,5 +1,5 @@
 # Lint rules. `make check` runs them, `make fmt` applies the formatters.
-# hack/layers/layers.md has the rules for imports, hack/density the limits for new lines, and hack/cmpor the rule for cmp.Or.
+# hack/layers/layers.md has the rules for imports, hack/operands the limit for conditions, and hack/cmpor the rule for cmp.Or.
 version: "2"
 
 linters:
@@ -10,6 +10,7 @@ linters:
     - forbidigo
     - govet
     - ineffassign
+    - lll
     - misspell
     - staticcheck
     - unused
@@ -42,6 +43,10 @@ linters:
         - pattern: ^((os|fs)\.ReadFile|tls\.LoadX509KeyPair)$
           msg: a file that is read whole needs a limit; see internal/textfile
 
+    lll:
+      line-length: 140
+      tab-width: 1
+
   exclusions:
     rules:
       - linters: [forbidigo]
@@ -56,7 +61,7 @@ linters:
         path: ^(cmd/|e2e/bench/|e2e/lab/up/)
         text: results are written by cmd
       - linters: [forbidigo]
-        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/cmpor|hack/density)/main\.go$
+        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/cmpor)/main\.go$
         text: main alone knows exit codes
       # A deferred Close is for the ways out that gave up, or for what was only read: what was written is
       # synced or closed before, with its error checked.

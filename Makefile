@@ -34,7 +34,7 @@ say  = @printf '  %-9s %s\n'
 .DELETE_ON_ERROR:
 # The go command already uses every core, and two linters would wait for each other.
 .NOTPARALLEL:
-.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint cmpor workflows layers density tidy cross vuln released
+.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint cmpor workflows layers operands tidy cross vuln released
 .PHONY: test test-gate test-all test-long test-race test-page test-install test-kubernetes test-nodes test-versions test-ceph test-chaos soak
 
 include hack/tools/tools.mk
@@ -129,7 +129,7 @@ bench: build packages $(ETCD) $(VERSITYGW) $(S5CMD) ## measure etcdha beside the
 	$(say) bench './e2e/bench'
 	$(Q)$(static) go run ./e2e/bench $(BENCH)
 
-check: format lint cmpor layers density tidy cross vuln released workflows ## check format, lint rules, workflows, modules, platforms, vulnerabilities, and that what was released still works
+check: format lint cmpor layers operands tidy cross vuln released workflows ## check format, lint rules, workflows, modules, platforms, vulnerabilities, and that what was released still works
 
 fmt: $(LINT) ## format the code
 	$(Q)$(LINT) fmt
@@ -160,9 +160,9 @@ layers:
 	$(say) layers 'imports against hack/layers/layers.md'
 	$(Q)go test -vet=off ./hack/layers
 
-density:
-	$(say) lint 'new lines'
-	$(Q)go run ./hack/density
+operands:
+	$(say) lint 'operands of conditions'
+	$(Q)go test -vet=off ./hack/operands
 
 tidy:
 	$(Q)status=0; for m in $(MODULES); do \
