@@ -3,12 +3,12 @@ package endpoints
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	yaml "go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/internal/yamledit"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -21,7 +21,8 @@ func Follow(file string, removed, current []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	list, err := findEndpointList(data, slices.Concat(removed, current))
+	known := slices.Concat(removed, current)
+	list, err := findEndpointList(data, known)
 	if list == nil {
 		return false, err
 	}
@@ -37,12 +38,14 @@ func Follow(file string, removed, current []string) (bool, error) {
 		return false, nil
 	}
 
-	// Parse the edited text again to make sure that the edit has worked.
-	text := listEdit{strings.SplitAfter(string(data), "\n"), list, wanted}.apply()
-	if written, _ := findEndpointList([]byte(text), current); written == nil || !slices.Equal(valuesOf(written), wanted) {
-		return false, fmt.Errorf("%s, line %d: this form of a list cannot be edited", file, list.Line)
+	// The same URLs can occur in other lists and in comments, so parse each result to find the right edit.
+	for _, edit := range yamledit.ReplaceLists(string(data), old, wanted) {
+		text := yamledit.Apply(string(data), edit)
+		if written, _ := findEndpointList([]byte(text), known); written != nil && slices.Equal(valuesOf(written), wanted) {
+			return true, host.WriteFile(file, text)
+		}
 	}
-	return true, host.WriteFile(file, text)
+	return false, fmt.Errorf("%s, line %d: this form of a list cannot be edited", file, list.Line)
 }
 
 // findEndpointList returns the first list of endpoints in a configuration that contains one of the given URLs, or nil. It ignores

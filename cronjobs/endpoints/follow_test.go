@@ -13,12 +13,14 @@ import (
 func TestFollowChangesOnlyTheList(t *testing.T) {
 	urls := strings.NewReplacer("A", "https://a:2379", "B", "https://b:2379", "C", "https://c:2379", "L", "https://127.0.0.1:2379")
 	for before, after := range map[string]string{
-		"- endpoints: [A, B] # ours\n":                             `- endpoints: ["B", "C"] # ours` + "\n",
-		"- endpoints: ['A',\n    'B']\n  name: x\n":                `- endpoints: ["B", "C"]` + "\n  name: x\n",
-		"- endpoints:\n  - L\n  - A\n  name: x":                    "- endpoints:\n  - L\n  - \"B\"\n  - \"C\"\n  name: x",
-		"- endpoints: [other]\n- endpoints:\n    - B":              "- endpoints: [other]\n- endpoints:\n    - B\n    - \"C\"\n",
-		"- endpoints:\n  - A # old\n  # a note\n  - B # new\n":     "- endpoints:\n  # a note\n  - B # new\n  - \"C\"\n",
-		"- endpoints: [\n    A, # old\n    'B' # new\n  ]\n":       "- endpoints: [\n    'B', # new\n    \"C\"\n  ]\n",
+		"- endpoints: [A, B] # ours\n":                             "- endpoints: [B, C] # ours\n",
+		"# not [A, B]\n- endpoints: [A, B]\n- endpoints: [B, C]":   "# not [A, B]\n- endpoints: [B, C]\n- endpoints: [B, C]",
+		"- endpoints: ['A',\n    'B']\n  name: x\n":                "- endpoints: ['B',\n    'C']\n  name: x\n",
+		"- endpoints: [ # ours\n    A, B # two\n  ]\n":             "- endpoints: [ # ours\n    B, C # two\n  ]\n",
+		"- endpoints:\n  - L\n  - A\n  name: x":                    "- endpoints:\n  - L\n  - B\n  - C\n  name: x",
+		"- endpoints: [other]\n- endpoints:\n    - B":              "- endpoints: [other]\n- endpoints:\n    - B\n    - C",
+		"- endpoints:\n  - A # old\n  # a note\n  - B # new\n":     "- endpoints:\n  # a note\n  - B # new\n  - C\n",
+		"- endpoints: [\n    A, # old\n    'B' # new\n  ]\n":       "- endpoints: [\n    'B', # new\n    'C'\n  ]\n",
 		"- endpoints: [\n    \"C\",\n    \"B\",\n    \"A\"\n  ]\n": "- endpoints: [\n    \"C\",\n    \"B\"\n  ]\n",
 		"- endpoints: [C, B]\n":                                    "- endpoints: [C, B]\n",
 		"- endpoints: [L]\n- name: x\n":                            "- endpoints: [L]\n- name: x\n",

@@ -21,7 +21,7 @@ func TestAddStoreKeepsTheText(t *testing.T) {
 	for name, content := range map[string]string{
 		"as init writes it": block + cluster("  stores: [a]  # all\n"),
 		"a list in lines":   block + cluster("  stores:\n  - 'a'  # the only one"),
-		"Windows":           strings.ReplaceAll(block+cluster("  stores:\n  - a\n"), "\n", "\r\n"),
+		"Windows":           strings.ReplaceAll("\ufeff"+block+cluster("  stores:\n  - a\n"), "\n", "\r\n"),
 		"defaults":          block + "defaults: {stores: [a]}\n" + cluster(""),
 		"one line":          `{stores: {a: {url: /é}}, clusters: [{name: prod, stores: ["a"], ` + rest + `}]}`,
 		"stores last":       `{clusters: [{name: prod, stores: [a], ` + rest + `}], stores: {a: {url: /a}}}`,
@@ -39,8 +39,11 @@ func TestAddStoreKeepsTheText(t *testing.T) {
 				expect.Equal(t, c.Name+" has the new store", last.URL == "/mnt/$new", c.Name == "prod")
 			}
 
-			inserted := strings.NewReplacer(added+"\n  ", "", added+", ", "", ", new", "", "  - new\n", "")
-			expect.Equal(t, "the other text", strings.TrimSpace(inserted.Replace(edited)), strings.TrimSpace(content))
+			inserted := strings.NewReplacer(added+"\n  ", "", added+", ", "", ", new", "", "\n  - new", "")
+			if name == "Windows" {
+				inserted = strings.NewReplacer(added+"\r\n  ", "", "\r\n  - new", "")
+			}
+			expect.Equal(t, "the other text", inserted.Replace(edited), content)
 		})
 	}
 }

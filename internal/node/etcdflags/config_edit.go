@@ -1,6 +1,7 @@
 package etcdflags
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdha/etcdha/internal/yamledit"
 )
 
 var (
@@ -52,41 +55,36 @@ func asYAML(name, value string) string {
 // withKey returns a copy of the setup with one setting changed in the configuration file. An empty value removes the
 // setting. withKey returns nil if the file cannot be edited without affecting other settings.
 func (s *Setup) withKey(name, value string) *Setup {
-	text, hasBOM := strings.CutPrefix(s.texts[s.ConfigFile], byteOrderMark)
+	text := s.texts[s.ConfigFile]
 	var document yaml.Node
 	if yaml.Unmarshal([]byte(text), &document) != nil || len(document.Content) == 0 {
 		return nil
 	}
 
-	f := configText(text)
 	typed := ""
 	if value != "" {
 		typed = asYAML(name, value)
 	}
 
+	var edit yamledit.Edit
 	section, key := keyOf(name)
 	root := document.Content[0]
 	switch _, inner := entryOf(root, section); {
 	case section == "":
-		text = f.set(root, key, typed)
+		edit = setEntry(text, root, key, typed)
 	case inner != nil && inner.Kind == yaml.MappingNode:
-		text = f.set(inner, key, typed)
+		edit = setEntry(text, inner, key, typed)
 	case root.Style == yaml.FlowStyle:
-		text = f.set(root, section, fmt.Sprintf("{%q: %s}", key, typed))
+		edit = setEntry(text, root, section, fmt.Sprintf("{%q: %s}", key, typed))
 	default:
-		text = f.set(root, section, f.lineEnd()+strings.Repeat(" ", root.Column+1)+key+": "+typed)
-	}
-	if hasBOM {
-		text = byteOrderMark + text
+		edit = setEntry(text, root, section, "\n"+strings.Repeat(" ", root.Column+1)+key+": "+typed)
 	}
 
-	if after := s.withText(s.ConfigFile, text); after.differsOnlyIn(name, value, s) {
+	if after := s.withText(s.ConfigFile, yamledit.Apply(text, edit)); after.differsOnlyIn(name, value, s) {
 		return after
 	}
 	return nil
 }
-
-const byteOrderMark = "\ufeff"
 
 // entryOf returns the key and the value of an entry in a mapping, or nil.
 func entryOf(mapping *yaml.Node, name string) (key, value *yaml.Node) {
@@ -98,71 +96,22 @@ func entryOf(mapping *yaml.Node, name string) (key, value *yaml.Node) {
 	return key, value
 }
 
-// configText is the text of a configuration file. It is edited in place, because a YAML encoder would lose the layout.
-type configText string
-
-func (f configText) lineEnd() string {
-	if strings.Contains(string(f), "\r\n") {
-		return "\r\n"
-	}
-	return "\n"
-}
-
-// offset returns the byte offset at which a YAML node starts in the text.
-func (f configText) offset(n *yaml.Node) int {
-	lines := strings.SplitAfter(string(f), "\n")
-	row := min(n.Line, len(lines)) - 1
-	lineStart := len(strings.Join(lines[:row], ""))
-
-	line := []rune(lines[row])
-	column := min(n.Column-1, len(line))
-	return lineStart + len(string(line[:column]))
-}
-
-// enclosed matches a quoted string, or a list in brackets.
-const enclosed = `"(?:\\.|[^"\\])*"|'[^']*'|\[[^\]]*\]`
-
-// set returns the text with one entry of a mapping changed or added. An empty value removes the entry.
-func (f configText) set(mapping *yaml.Node, name, value string) string {
-	text := string(f)
-	indent := strings.Repeat(" ", mapping.Column-1)
+// setEntry returns the edit that changes or adds an entry of a mapping. An empty value removes the entry.
+func setEntry(text string, mapping *yaml.Node, name, value string) yamledit.Edit {
 	key, _ := entryOf(mapping, name)
-	if !strings.HasPrefix(value, f.lineEnd()) && value != "" {
-		value = " " + value
-	}
+	at := cmp.Or(key, mapping)
+	place := yamledit.Place{Line: at.Line, Column: at.Column, InFlow: mapping.Style == yaml.FlowStyle}
 
-	// oldValue matches the current value of the entry, including continuation lines.
-	oldValue := `[ \t]*(?:` + enclosed + `|[^\s#]\S*(?:[ \t]+[^\s#]\S*)*)?(?:\r?\n` + indent + `(?:[ \t]+[^\s#]|- )[^\r\n]*)*`
-	switch isFlow := mapping.Style == yaml.FlowStyle; {
-	case key == nil && isFlow:
-		at := f.offset(mapping) + len("{")
-		return text[:at] + strconv.Quote(name) + ":" + value + ", " + text[at:]
-	case key == nil && indent == "":
-		return strings.TrimSuffix(text, f.lineEnd()) + f.lineEnd() + name + ":" + value + f.lineEnd()
-	case key == nil:
-		at := f.offset(mapping)
-		return text[:at] + name + ":" + value + f.lineEnd() + indent + text[at:]
-	case isFlow:
-		oldValue = `\s*(?:` + enclosed + `|[^\s,}]*)`
+	switch {
+	case key != nil && value == "":
+		return yamledit.Remove(text, place)
+	case key != nil:
+		return yamledit.SetValue(text, place, value)
+	case place.InFlow:
+		place.Column += len("{")
+		return yamledit.AddFirst(text, place, strconv.Quote(name), value)
+	case place.Column == 1:
+		return yamledit.AddLast(text, name, value)
 	}
-
-	at := f.offset(key)
-	entry := regexp.MustCompile(`^([^:]*:)` + oldValue).FindStringSubmatch(text[at:])
-	if entry == nil {
-		return text
-	}
-
-	rest := text[at+len(entry[0]):]
-	// Keep single quotes if the old value used them.
-	if isSingle := strings.HasSuffix(entry[0], "'"); isSingle && strings.HasPrefix(value, ` "`) && !strings.ContainsAny(value, `\'`) {
-		value = strings.ReplaceAll(value, `"`, "'")
-	}
-
-	if value != "" {
-		return text[:at] + entry[1] + value + rest
-	}
-
-	// Remove the entry together with the rest of its line.
-	_, next, _ := strings.Cut(rest, "\n")
-	return strings.TrimRight(text[:at], " \t") + next
+	return yamledit.AddFirst(text, place, name, value)
 }

@@ -41,6 +41,8 @@ func TestSet(t *testing.T) {
 		{"auto-compaction-retention=1", config, "auto-compaction-mode: revision\nauto-compaction-retention: «8h|\"1\"»\n"},
 		{"auto-compaction-retention=1h", config, "name: m1\n«|auto-compaction-mode: \"periodic\"\nauto-compaction-retention: \"1h\"\n»"},
 		{"max-wals=7", config, "\ufeffname: 'm1' # unique\n«|max-wals: 7\n»"},
+		{"max-wals=7", config, "\ufeff{name: é, max-wals: «5|7»}\n"},
+		{"max-wals=", config, "{«max-wals: 5,|» name: m1} # kept\n"},
 		{"name=m2", config, "---\nname:«     'm1'| 'm2'»   # it's unique\n"},
 		{"pre-vote=1", config, "name: m1\npre-vote:«| true»\n"},
 		{"proxy-write-timeout=6000", config, "proxy-write-timeout: «5000|6000»\n"},

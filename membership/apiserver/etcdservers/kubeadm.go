@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/yamledit"
 )
 
 // configKey is the kind of kubeadm's cluster configuration, and its key in the ConfigMap
@@ -217,21 +218,15 @@ var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `
 // configuration, so each edit changes that many consecutive occurrences together.
 func (c *configuration) replacementsIn(text string, servers []string) []replacement {
 	var all []replacement
-	lists := findLists(text, c.servers)
-	before := strings.Split(text, "\n")
+	edits := yamledit.ReplaceLists(text, c.servers, servers)
 
-	for i := range len(lists) - c.copies + 1 {
-		together := lists[i : i+c.copies]
-		changed := text
-		for _, l := range slices.Backward(together) {
-			changed = l.with(changed, servers)
-		}
+	for i := range len(edits) - c.copies + 1 {
+		together := edits[i : i+c.copies]
+		start, end := together[0].Start, together[c.copies-1].End
+		changed := yamledit.Apply(text[:end], together...)
 
-		after := strings.Split(changed, "\n")
-		from := together[0].items[0].line
-		to := together[c.copies-1].last().line + 1
-		all = append(all, replacement{strings.Join(before[from:to], "\n"), strings.Join(after[from:len(after)-len(before)+to], "\n")})
+		// Leave out the end of the previous line, which may differ from the line ends in the list.
+		all = append(all, replacement{strings.TrimPrefix(text[start:end], "\n"), strings.TrimPrefix(changed[start:], "\n")})
 	}
-
 	return all
 }

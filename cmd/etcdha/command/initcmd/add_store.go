@@ -1,6 +1,7 @@
 package initcmd
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -115,8 +116,12 @@ func (s *setup) withStore(set *settings, name string) (string, config.Cluster, e
 		return "", config.Cluster{}, err
 	}
 
+	if !bytes.HasPrefix(content, []byte("\ufeff")) { // UTF-8 keeps its byte order mark
+		content = textfile.Decode(content)
+	}
+
 	set.Secrets["url"] = set.URL
-	edited, err := installation.AddStore(string(textfile.Decode(content)), set.Name, name, set.Secrets)
+	edited, err := installation.AddStore(string(content), set.Name, name, set.Secrets)
 	if err != nil {
 		return "", config.Cluster{}, err
 	}
