@@ -43,7 +43,7 @@ func (c *Cluster) capture() key {
 }
 
 func (c *Cluster) captureInterval() key {
-	k := duration("captureInterval", &c.CaptureInterval)
+	k := durationKey("captureInterval", &c.CaptureInterval)
 
 	read := k.read
 	k.read = func(r *reader, from section) bool {

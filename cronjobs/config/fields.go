@@ -86,7 +86,7 @@ func boolean(name string, field *bool) key {
 	})
 }
 
-func duration(name string, field *time.Duration) key {
+func durationKey(name string, field *time.Duration) key {
 	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
 		d, err := schedule.ParseDuration(v.text)
 		if err != nil {

@@ -43,7 +43,7 @@ func (f *Foreign) shape() *shape {
 			}
 			return v.text, true
 		}),
-		duration("maxAge", &f.MaxAge),
+		durationKey("maxAge", &f.MaxAge),
 	}}
 }
 

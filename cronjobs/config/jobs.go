@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -38,7 +39,7 @@ const (
 
 func (j *Job) shape(timeZone **time.Location) *shape {
 	s := &shape{jobShape, append([]key{
-		text("schedule", &j.Spec, asWritten), duration("jitter", &j.Jitter), duration("deadline", &j.Deadline), zone("timeZone", timeZone),
+		text("schedule", &j.Spec, asWritten), durationKey("jitter", &j.Jitter), durationKey("deadline", &j.Deadline), zone("timeZone", timeZone),
 	}, secret(jobShape, pingKey, &j.Ping)...)}
 
 	if j.Name == jobname.Defrag {
@@ -127,7 +128,7 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	r.checkHTTP(&job.Ping, "its pings")
 	if job.Deadline == 0 {
 		r.reject(r.valueOf(&job.Deadline), "must be greater than zero",
-			"use a longer duration, or remove the key to use the default of "+formatDuration(name.Traits().Deadline))
+			"use a longer duration, or remove the key to use the default of "+duration.Format(name.Traits().Deadline))
 	}
 
 	if spec.unknown() {
@@ -142,7 +143,7 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	job.Schedule = p.schedule
 
 	if job.Jitter > 0 && job.Jitter >= p.interval && p.interval > 0 {
-		r.reject(r.valueOf(&job.Jitter), "must be shorter than the "+formatDuration(p.interval)+" interval between runs",
+		r.reject(r.valueOf(&job.Jitter), "must be shorter than the "+duration.Format(p.interval)+" interval between runs",
 			"use a shorter duration, or run the job less often")
 	}
 	return job
@@ -185,16 +186,4 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 			}
 		}
 	}
-}
-
-// formatDuration formats d without trailing zero units: 1h instead of 1h0m0s.
-func formatDuration(d time.Duration) string {
-	text := d.String()
-	if trimmed, ok := strings.CutSuffix(text, "m0s"); ok {
-		text = trimmed + "m"
-	}
-	if trimmed, ok := strings.CutSuffix(text, "h0m"); ok {
-		text = trimmed + "h"
-	}
-	return text
 }

@@ -7,6 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
@@ -56,7 +57,7 @@ func widenMoments(widest *yaml.Node, sections []*yaml.Node) {
 	case period == 0:
 		remove(widest, "moments")
 	default: // the rule stays explicit, because the default keeps no backups without captured changes
-		set(widest, "moments", scalar(retention.FormatDuration(retention.DefaultMoments)))
+		set(widest, "moments", scalar(duration.Format(retention.DefaultMoments)))
 	}
 }
 

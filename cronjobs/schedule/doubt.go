@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -63,20 +64,7 @@ func checkExtraStar(fields []string) error {
 	}
 
 	return fail.WithHint(fmt.Errorf("%q runs every %s, because it has six fields, so the first field means seconds, not minutes",
-		six, inUnits(actual.Interval())),
+		six, duration.Format(actual.Interval())),
 		"to run every %s, write %q; to keep the current interval, write %q",
-		inUnits(intended.Interval()), five, strings.Join(fields[1:], " "))
-}
-
-// inUnits formats d in the largest unit that divides it evenly, such as "2 days" or "90 minutes".
-func inUnits(d time.Duration) string {
-	for _, u := range []struct {
-		length time.Duration
-		name   string
-	}{{24 * time.Hour, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}} {
-		if d%u.length == 0 {
-			return english.Plural(int(d/u.length), u.name, "")
-		}
-	}
-	return d.String()
+		duration.Format(intended.Interval()), five, strings.Join(fields[1:], " "))
 }

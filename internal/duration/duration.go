@@ -1,7 +1,8 @@
-// Package duration parses durations with units that [time.ParseDuration] does not support, such as days and weeks.
+// Package duration parses and formats durations with units that package time does not support, such as days and weeks.
 package duration
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"strconv"
@@ -43,6 +44,25 @@ func Parse(text string) (time.Duration, error) {
 		return 0, errInvalid
 	}
 	return total + d, nil
+}
+
+// Format formats a duration as [Parse] accepts it, with days and without trailing zero units, as in 14d, 1d12h or 1h30m.
+func Format(d time.Duration) string {
+	var days string
+	if d >= Day {
+		days = strconv.Itoa(int(d/Day)) + "d"
+		d %= Day
+	}
+
+	switch {
+	case d == 0:
+		return cmp.Or(days, "0s")
+	case d%time.Hour == 0:
+		return days + strings.TrimSuffix(d.String(), "0m0s")
+	case d%time.Minute == 0:
+		return days + strings.TrimSuffix(d.String(), "0s")
+	}
+	return days + d.String()
 }
 
 // Cut parses the start of a text as whole numbers with units, such as "1w2d", and returns their sum and the remaining

@@ -8,8 +8,6 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-const day = duration.Day
-
 // ParseDuration parses how long to keep backups: whole weeks, days and hours in that
 // order, each at most once, as in 2w, 14d, 36h or 1d12h. A day is always 24 hours,
 // regardless of daylight saving time. 0 needs no unit.
@@ -34,20 +32,3 @@ func ParseDuration(s string) (time.Duration, error) {
 
 var errForm = errors.New(
 	"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length varies")
-
-// FormatDuration formats d in days and hours, as ParseDuration accepts them. If d is not a whole number of hours, it
-// uses Go's format.
-func FormatDuration(d time.Duration) string {
-	if d%time.Hour != 0 {
-		return d.String()
-	}
-
-	var text string
-	if d >= day {
-		text = fmt.Sprintf("%dd", d/day)
-	}
-	if hours := d % day / time.Hour; hours > 0 {
-		text += fmt.Sprintf("%dh", hours)
-	}
-	return text
-}

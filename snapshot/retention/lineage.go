@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/duration"
 )
 
 // lineage holds the decisions about the backups of one lineage, newest first.
@@ -194,7 +196,7 @@ func (l lineage) keepWithin(within time.Duration, end time.Time) {
 	start := end.Add(-within)
 	for _, d := range l {
 		if !d.Started.Before(start) {
-			d.keep("within " + FormatDuration(within))
+			d.keep("within " + duration.Format(within))
 		}
 	}
 }
@@ -216,7 +218,7 @@ func (l lineage) keepAllBefore(limit time.Time) {
 func (l lineage) keepMoments(p Policy) {
 	moments := p.MomentsPeriod()
 	isDefault := p.Moments == 0
-	reason := "moments of " + FormatDuration(moments)
+	reason := "moments of " + duration.Format(moments)
 	start := l[0].Started.Add(-moments)
 	bases := make(map[int64]*Decision) // the backup to keep for each log, keyed by the log's end time
 	for _, d := range l {

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/duration"
 )
 
 // DefaultMoments is how long captured changes stay restorable if a policy does not set [Policy.Moments]. It covers a weekend.
-const DefaultMoments = 3 * day
+const DefaultMoments = 3 * duration.Day
 
 // Policy determines which backups to keep. A backup is kept if at least one rule selects
 // it. Except for Moments, a rule with the value zero selects nothing, never everything.

@@ -105,7 +105,7 @@ func TestDurationText(t *testing.T) {
 		36 * time.Hour:      "within 1d12h",
 		14 * 24 * time.Hour: "within 14d",
 		5 * time.Hour:       "within 5h",
-		90 * time.Minute:    "within 1h30m0s",
+		90 * time.Minute:    "within 1h30m",
 	} {
 		b := retention.Backup{ID: "a", Started: time.Unix(0, 0)}
 		plan := retention.Plan([]retention.Backup{b}, retention.Policy{Within: within, Location: time.UTC}, time.Unix(0, 0))

@@ -50,14 +50,14 @@ var valid = []struct {
 	{"s3://backups?lock-for=720h&lock-mode=COMPLIANCE", "s3://backups?lock-for=30d&lock-mode=COMPLIANCE", with(func(s *s3.Settings) {
 		s.LockMode, s.LockFor = types.ObjectLockModeCompliance, 30*24*time.Hour
 	})},
-	{"s3://backups?lock-for=90m&lock-mode=GOVERNANCE", "s3://backups?lock-for=1h30m0s&lock-mode=GOVERNANCE", with(func(s *s3.Settings) {
+	{"s3://backups?lock-for=90m&lock-mode=GOVERNANCE", "s3://backups?lock-for=1h30m&lock-mode=GOVERNANCE", with(func(s *s3.Settings) {
 		s.LockMode, s.LockFor = types.ObjectLockModeGovernance, 90*time.Minute
 	})},
 	{"s3://backups?storage-class=STANDARD_IA", "", with(func(s *s3.Settings) { s.StorageClass = types.StorageClassStandardIa })},
 	{"s3://backups?checksum=none", "", with(func(s *s3.Settings) { s.Checksum = s3.ChecksumNone })},
 	{"s3://backups?retries=5&timeout=60s&rate-limit=0", "s3://backups", defaults},
 	{"s3://backups?rate-limit=10MiB&retries=1&timeout=1h",
-		"s3://backups?rate-limit=10485760&retries=1&timeout=1h0m0s", with(func(s *s3.Settings) {
+		"s3://backups?rate-limit=10485760&retries=1&timeout=1h", with(func(s *s3.Settings) {
 			s.RateLimit, s.Retries, s.Timeout = 10<<20, 1, time.Hour
 		})},
 }

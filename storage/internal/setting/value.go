@@ -58,13 +58,13 @@ func intValue(field *int, byDefault, least, most int) Value {
 
 func durationValue(field *time.Duration, byDefault, least, most time.Duration) Value {
 	return omitDefault(Value{
-		Get: func() string { return formatDays(*field) },
+		Get: func() string { return duration.Format(*field) },
 		Set: func(v string) bool {
 			d, err := duration.Parse(v)
 			*field = d
 			return err == nil && *field >= least && *field <= most
 		},
-	}, formatDays(byDefault))
+	}, duration.Format(byDefault))
 }
 
 func bytesValue(field *int64) Value {
@@ -114,11 +114,4 @@ func IsServerURL(v string) bool {
 	hasQuery := u.RawQuery != "" || u.ForceQuery
 	hasExtras := u.User != nil || hasQuery || u.Fragment != ""
 	return isHTTP && u.Hostname() != "" && !hasExtras
-}
-
-func formatDays(d time.Duration) string {
-	if d%duration.Day == 0 {
-		return strconv.Itoa(int(d/duration.Day)) + "d"
-	}
-	return d.String()
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
@@ -32,7 +33,7 @@ func (o *Keep) Flags() []cli.Flag {
 			Name:        "keep-moments",
 			Destination: &o.Moments,
 			Usage: "keep the backups and captured changes needed to restore any moment in the last `TIME`, such as 7d; " +
-				"0 turns this off (default: " + retention.FormatDuration(retention.DefaultMoments) + ", if changes were captured)",
+				"0 turns this off (default: " + duration.Format(retention.DefaultMoments) + ", if changes were captured)",
 		},
 		&cli.StringFlag{
 			Name:        "keep-lineages",
