@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -84,7 +85,7 @@ func (p Planned) nextRemedy() (string, *Observation) {
 	case m == nil:
 		return "", nil
 	case s.Kind == quorum.Heal:
-		return "let " + shellQuote(m.Label()) + " run and catch up", o.After(o.step(quorum.Heal, m))
+		return "let " + text.Quote(m.Label()) + " run and catch up", o.After(o.step(quorum.Heal, m))
 	case s.Kind == quorum.Promote:
 		return o.follow("", proposePromote(m))
 	case s.Kind == quorum.MoveLeader:
@@ -119,9 +120,9 @@ func (p Planned) unhealthyVoterRemedy(m *Member) (string, *Observation) {
 	isKept := keeps(p.goal, voter)
 	healed := o.After(o.step(quorum.Heal, m))
 
-	back := "start " + shellQuote(m.Label())
+	back := "start " + text.Quote(m.Label())
 	if m.Status != nil {
-		back = "let " + shellQuote(m.Label()) + " catch up"
+		back = "let " + text.Quote(m.Label()) + " catch up"
 	}
 
 	rebuild := o.proposeRebuild(m, nil)

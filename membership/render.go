@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -162,14 +163,17 @@ func (n StartedMember) environment() []variable {
 	}
 }
 
+// safeInDoubleQuotes lists the characters that neither a shell nor systemd expands inside double quotes.
+const safeInDoubleQuotes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+[] "
+
 // Environment returns the variable assignments that etcdctl prints after it has added a member. Unlike etcdctl, it uses
 // single quotes for values that a shell could expand inside double quotes.
 func (n StartedMember) Environment() string {
 	var b strings.Builder
 	for _, v := range n.environment() {
 		value := `"` + v.value + `"`
-		if strings.Trim(v.value, safeChars+"[] ") != "" { // IPv6 brackets are safe inside double quotes
-			value = shellQuote(v.value)
+		if strings.Trim(v.value, safeInDoubleQuotes) != "" {
+			value = text.Quote(v.value)
 		}
 		fmt.Fprintf(&b, "%s=%s\n", v.name, value)
 	}
@@ -226,7 +230,7 @@ func (n StartedMember) AsideCommand() string {
 
 func (n StartedMember) moveAsideCommand(dir string) string {
 	return fmt.Sprintf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi",
-		shellQuote(dir), shellQuote(dir+"."+n.Aside()))
+		text.Quote(dir), text.Quote(dir+"."+n.Aside()))
 }
 
 // headerComment returns the instructions for the operator as comment lines, for files that cannot contain commands.
@@ -267,11 +271,11 @@ func (n StartedMember) commandLine() string {
 	words := []string{"etcd"}
 	line := n.unknownFlagsComment()
 	for _, f := range flags {
-		words = append(words, shellQuote(f))
+		words = append(words, text.Quote(f))
 	}
 
 	for _, v := range variables {
-		line += "export " + shellQuote(v) + " &&\n"
+		line += "export " + text.Quote(v) + " &&\n"
 	}
 	line += strings.Join(words, " \\\n  ") + "\n"
 

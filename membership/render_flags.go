@@ -100,16 +100,3 @@ func (n StartedMember) listenClientURLs() []string {
 }
 
 func usesTLS(urls []string) bool { return len(urls) > 0 && strings.HasPrefix(urls[0], "https:") }
-
-// safeChars lists the characters that have no special meaning in a shell or in systemd.
-const safeChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+"
-
-func isShellSafe(s string) bool { return s != "" && strings.Trim(s, safeChars) == "" }
-
-// shellQuote quotes s as one word for a POSIX shell.
-func shellQuote(s string) string {
-	if isShellSafe(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
