@@ -71,9 +71,6 @@ func openKube(file string) (*kube, error) {
 		return nil, errors.New("the Kubernetes API: --kubeconfig")
 	}
 	if err != nil {
-		if data, readErr := textfile.Read(file); readErr == nil && textfile.PastedSpace(string(data)) != "" {
-			err = fmt.Errorf("%w; it has %s", err, textfile.PastedSpace(string(data)))
-		}
 		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // probeTimeout is how long Diagnose waits for a server to reject the client certificate.
@@ -23,9 +22,6 @@ const probeTimeout = 2 * time.Second
 // broken pipe. The second connection reads the alert directly.
 func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error {
 	explained := c.Silence(ctx, endpoint, Explain(endpoint, err))
-	if pasted := textfile.Pasted(c.Password); pasted != "" && hasReason(explained, wrongPassword) {
-		return withReason(endpoint, err, wrongPassword, "the password has "+pasted)
-	}
 	if explained == nil || strings.HasPrefix(endpoint, "http://") {
 		return explained
 	}

@@ -3,12 +3,9 @@ package textfile
 import (
 	"bytes"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/asn1"
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,7 +20,6 @@ const (
 	PublicKey   = "PUBLIC KEY"
 
 	protectedKey = "ENCRYPTED PRIVATE KEY"
-	keyStore     = "PKCS12" // not a real PEM type; marks a PKCS #12 file
 )
 
 var names = map[string]string{Certificate: "certificate", PrivateKey: "private key", PublicKey: "public key"}
@@ -69,45 +65,25 @@ func notFound(name, kind string, others []string, empty bool) error {
 	case kind == PrivateKey && slices.Contains(others, protectedKey):
 		return fail.WithHint(fmt.Errorf("the key in %s is protected by a password", name),
 			"write a copy of the key without a password: (umask 077; openssl pkey -in %s -out NEW)", text.Quote(name))
-	case slices.Contains(others, keyStore):
-		return fail.WithHint(fmt.Errorf("%s is a PKCS #12 store, but a %s in PEM format is required", name, names[kind]),
-			"extract the certificate and the key: (umask 077; openssl pkcs12 -in %s -nodes -out NEW)", text.Quote(name))
 	case len(others) > 0:
 		return fmt.Errorf("%s has no %s; it contains: %s", name, names[kind], strings.ToLower(strings.Join(others, ", ")))
 	}
 	return fmt.Errorf("%s has no %s in PEM or DER", name, names[kind])
 }
 
-var (
-	pemBoundary = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)
-	spaces      = regexp.MustCompile(`\s+`)
-)
-
 // blocks parses the content of a file into PEM blocks. The content may be PEM, DER, or either of them in base64.
 func blocks(data []byte) []*pem.Block {
-	readable := string(Decode(data))
-	if !pemBoundary.MatchString(readable) {
-		if inner, err := base64.StdEncoding.DecodeString(spaces.ReplaceAllString(readable, "")); err == nil && len(inner) > 0 {
-			return blocks(inner)
-		}
-		return parseDER(data)
-	}
-
-	// Repair pasted PEM. In a variable, line breaks may be lost or become a literal \n. In YAML, the lines are indented.
-	readable = pemBoundary.ReplaceAllString(strings.ReplaceAll(readable, `\n`, "\n"), "\n$0\n")
-	var clean []byte
-	afterBoundary := false
-	for line := range strings.Lines(readable) {
-		line = strings.TrimSpace(line)
-		if line != "" || !afterBoundary { // drop empty lines after BEGIN, which would end the PEM headers
-			clean = append(clean, line+"\n"...)
-			afterBoundary = pemBoundary.MatchString(line)
-		}
+	readable := Decode(data)
+	if inner, err := base64.StdEncoding.DecodeString(string(bytes.Join(bytes.Fields(readable), nil))); err == nil && len(inner) > 0 {
+		return blocks(inner)
 	}
 
 	var found []*pem.Block
-	for b, rest := pem.Decode(clean); b != nil; b, rest = pem.Decode(rest) {
+	for b, rest := pem.Decode(readable); b != nil; b, rest = pem.Decode(rest) {
 		found = append(found, b)
+	}
+	if len(found) == 0 {
+		return parseDER(data)
 	}
 	return found
 }
@@ -127,19 +103,6 @@ func parseDER(data []byte) []*pem.Block {
 	_, sec1 := x509.ParseECPrivateKey(data)
 	_, public := x509.ParsePKIXPublicKey(data)
 
-	var protected struct {
-		Algorithm pkix.AlgorithmIdentifier
-		Data      []byte
-	}
-	_, encrypted := asn1.Unmarshal(data, &protected)
-
-	var store struct { // PKCS #12 (RFC 7292); the version is always 3
-		Version int
-		Rest    asn1.RawValue
-		MAC     asn1.RawValue `asn1:"optional"`
-	}
-	_, pkcs12 := asn1.Unmarshal(data, &store)
-
 	forms := []struct {
 		kind string
 		err  error
@@ -148,8 +111,6 @@ func parseDER(data []byte) []*pem.Block {
 		{"RSA " + PrivateKey, pkcs1},
 		{"EC " + PrivateKey, sec1},
 		{PublicKey, public},
-		{protectedKey, encrypted},
-		{keyStore, pkcs12},
 	}
 	for _, form := range forms {
 		if form.err == nil {

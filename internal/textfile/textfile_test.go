@@ -17,7 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// A certificate and its key are read in every form in which people have them.
+// A certificate and its key are read in every documented form.
 func TestFormsOfACertificate(t *testing.T) {
 	cert, key := certificate(t)
 	encoded := func(data []byte) []byte { return []byte(base64.StdEncoding.EncodeToString(data) + "\n") }
@@ -37,10 +37,6 @@ func TestFormsOfACertificate(t *testing.T) {
 		"byte-order mark":           func(data []byte) []byte { return append([]byte("\ufeff"), data...) },
 		"UTF-16":                    inUTF16,
 		"lines of Windows":          replaced("\n", "\r\n"),
-		"carriage returns alone":    replaced("\n", "\r"),
-		"no line breaks":            replaced("\n", ""),
-		"line breaks as in JSON":    replaced("\n", `\n`),
-		"indented":                  replaced("\n", "\n    "),
 		"text before it":            func(data []byte) []byte { return append([]byte("Certificate:\n    Data:\n"), data...) },
 		"both in one file":          func([]byte) []byte { return append(bytes.Clone(cert), key...) },
 	} {
@@ -74,6 +70,7 @@ func TestInvalidPEMFilesAreExplained(t *testing.T) {
 		{"a key", textfile.Certificate, key, "has no certificate; it contains: private key", ""},
 		{"a certificate", textfile.PrivateKey, cert, "has no private key; it contains: certificate", ""},
 		{"a key with a password", textfile.PrivateKey, pem.EncodeToMemory(block), "is protected by a password", "openssl pkey -in"},
+		{"lost line breaks", textfile.PrivateKey, bytes.ReplaceAll(key, []byte("\n"), nil), "has no private key in PEM or DER", ""},
 		{"something else", textfile.PrivateKey, []byte("hunter2"), "has no private key in PEM or DER", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -85,19 +82,6 @@ func TestInvalidPEMFilesAreExplained(t *testing.T) {
 				t.Error("the error contains the content")
 			}
 		})
-	}
-}
-
-func TestCharactersPastedFromAWebPageAreNamed(t *testing.T) {
-	for text, want := range map[string]string{
-		"--endpoints https://a:1":    "",
-		"--endpoints\u00a0https://a": "a no-break space, perhaps pasted from a web page",
-		"a: b\nc:\u00a0d\n":          "a no-break space in line 2, perhaps pasted from a web page",
-		"\u2013-endpoints":           "a long dash, perhaps pasted from a web page",
-	} {
-		if got := textfile.Pasted(text); got != want {
-			t.Errorf("%q: %q, expected %q", text, got, want)
-		}
 	}
 }
 

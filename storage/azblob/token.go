@@ -80,13 +80,11 @@ func (l login) certificate(o azcore.ClientOptions) (azcore.TokenCredential, erro
 
 	certs, key, err := azidentity.ParseCertificates(data, []byte(firstEnv("AZURE_CLIENT_CERTIFICATE_PASSWORD", "AZCOPY_SPA_CERT_PASSWORD")))
 	if err != nil {
-		// Fall back to package textfile, which supports more formats and gives better error messages.
+		// The SDK reads neither DER nor base64.
 		certPEM, certErr := textfile.FindPEM(name, data, textfile.Certificate)
 		keyPEM, keyErr := textfile.FindPEM(name, data, textfile.PrivateKey)
-		if unusable := cmp.Or(certErr, keyErr); unusable != nil && fail.Hint(unusable) != "" {
-			return nil, fmt.Errorf("%w (%w)", unusable, err) // the SDK's error may name the cause, such as a wrong password
-		} else if unusable != nil {
-			return nil, unusable
+		if unusable := cmp.Or(certErr, keyErr); unusable != nil {
+			return nil, fmt.Errorf("%w (%w)", unusable, err) // the SDK's error may name the cause, such as a wrong PKCS #12 password
 		}
 
 		certs, key, err = azidentity.ParseCertificates(append(certPEM, keyPEM...), nil)

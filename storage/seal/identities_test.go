@@ -83,7 +83,6 @@ func TestFilesOfIdentities(t *testing.T) {
 		"from Notepad":       "\ufeff" + native.identity,
 		"from PowerShell 5":  inUTF16(native.identity),
 		"from Windows":       strings.ReplaceAll("# mine\n"+native.identity, "\n", "\r\n"),
-		"from an old Mac":    strings.ReplaceAll("# mine\n"+native.identity, "\n", "\r"),
 	} {
 		if plain, err := with(t, to(t, recipients(t, native.recipient)), identities(t, content)); err != nil || plain != secretText {
 			t.Errorf("%s: %q, %v", name, plain, err)

@@ -68,7 +68,7 @@ func Run(ctx context.Context, args []string, version string) error {
 	if err := refuseKeyInArguments(args); err != nil {
 		return err
 	}
-	return explainPasted(ctx, runApp(ctx, newApp(version), args), args)
+	return runApp(ctx, newApp(version), args)
 }
 
 // runApp runs a command line. Flags may be anywhere in it.
