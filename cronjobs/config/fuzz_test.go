@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status/jobname"
 )
 
@@ -110,9 +111,7 @@ func TestErrorAfterManyClusters(t *testing.T) {
 	line := strings.Count(string(data), "\n") + 2
 	_, err := config.ReadData("file.yaml", append(data, "- name: last\n  endpoints: [unclosed\n  stores: [s3]\n"...), world500)
 	checkErrors(t, err)
-	if want := fmt.Sprintf("file.yaml:%d: ", line); !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("error is %v, want it in line %d", err, line)
-	}
+	expect.Contains(t, err, fmt.Sprintf("file.yaml:%d: invalid YAML", line+1), fmt.Sprintf("from line %d", line))
 }
 
 var world500 = config.Options{ReadFile: func(string) ([]byte, error) { return []byte("hunter2"), nil }, LookupEnv: world.LookupEnv}

@@ -1,10 +1,8 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/internal/yaml3"
 )
 
 // Kind is the type of thing that a [Reference] points to.
@@ -131,7 +128,10 @@ func read(path string, data []byte, o Options) (*File, error) {
 	return readPart(path, data, o, nil)
 }
 
-const tooLargeFix = "check the name of the file, or divide the clusters among several daemons"
+const (
+	tooLargeFix = "check the name of the file, or divide the clusters among several daemons"
+	syntaxFix   = `up to this line, indent with spaces, close every quote and bracket, and quote values such as "@hourly" and "* * * * *"`
+)
 
 // readPart reads the part of the configuration that s selects. If s is nil, it reads the whole configuration.
 func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
@@ -140,21 +140,12 @@ func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 		contents: make(map[string]content), schedules: make(map[scheduleKey]parsed),
 	}
 
-	if err := textfile.CheckYAML(data); err != nil {
-		r.fail(0, err.Error(), tooLargeFix)
-		return nil, r.errors
-	}
-
 	var file *File
 	if root := r.parse(data); root != nil {
 		file = r.file(entry{line: root.Line, node: root})
 	}
 
 	if len(r.errors) > 0 {
-		if valid := convertLegacyYAML(data); valid != nil {
-			file, err := readPart(path, valid, o, s)
-			return file, withoutLines(err)
-		}
 		return nil, r.errors.sorted()
 	}
 
@@ -162,54 +153,28 @@ func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 	return file, nil
 }
 
-// convertLegacyYAML converts invalid YAML that earlier etcdha versions accepted into valid YAML. It returns nil if data
-// is already valid or cannot be converted.
-func convertLegacyYAML(data []byte) []byte {
-	if syntaxError(data).Message == "" {
-		return nil
-	}
-
-	valid, ok := yaml3.Valid(data)
-	if !ok || syntaxError(valid).Message != "" {
-		return nil
-	}
-	return valid
-}
-
-// withoutLines clears the line numbers in err. It is used after convertLegacyYAML, whose output has different line
-// numbers than the user's file.
-func withoutLines(err error) error {
-	errs, _ := errors.AsType[Errors](err)
-	for _, e := range errs {
-		e.Line = 0
-	}
-	return err
-}
-
 // parse returns the top-level YAML mapping of the file. If there is no such mapping, it reports an error and returns
 // nil. A second YAML document is also an error.
 func (r *reader) parse(data []byte) *yaml.Node {
 	const example = "see etcdha's example configuration"
 
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
-	var first, second yaml.Node
-	err := decoder.Decode(&first)
+	documents, err := textfile.ParseYAML(data)
+	syntax, isInvalid := errors.AsType[*textfile.YAMLSyntaxError](err)
 	switch {
-	case errors.Is(err, io.EOF):
-		r.fail(0, "the file is empty", example)
+	case isInvalid:
+		r.fail(syntax.Line, "invalid YAML: "+syntax.Reason, syntaxFix)
 		return nil
 	case err != nil:
-		r.reportSyntaxError(data)
+		r.fail(0, err.Error(), tooLargeFix)
 		return nil
+	case len(documents) == 0:
+		r.fail(0, "the file is empty", example)
+		return nil
+	case len(documents) > 1:
+		r.fail(documents[1].Line, "a second YAML document begins here", "remove the ---: a file holds one configuration")
 	}
 
-	if err = decoder.Decode(&second); err == nil {
-		r.fail(second.Line, "a second YAML document begins here", "remove the ---: a file holds one configuration")
-	} else if !errors.Is(err, io.EOF) {
-		r.reportSyntaxError(data)
-	}
-
-	root := resolved(first.Content[0])
+	root := resolved(documents[0].Content[0])
 	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" {
 		r.fail(0, "the file is empty", example)
 		return nil

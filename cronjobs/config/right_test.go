@@ -351,11 +351,3 @@ clusters: [{name: a, endpoints: ["https://10.0.0.11:2379"], auth: {user: root, p
 		t.Errorf("file is %+v", file)
 	}
 }
-
-// Earlier versions read the configuration with another YAML library, which accepted some files that are not valid.
-func TestFilesOfEarlierVersions(t *testing.T) {
-	file := read(t, "testdata/earlier/comment-behind-value.yaml", world)
-	if url := file.Clusters[0].Stores[0].URL; url != "s3://backups/etcd" {
-		t.Errorf("the store is %q", url)
-	}
-}

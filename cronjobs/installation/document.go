@@ -15,19 +15,17 @@ import (
 // The configuration is edited as a YAML node tree, so that its comments and key order are preserved.
 
 func parse(content []byte) (*Installation, error) {
-	if err := textfile.CheckYAML(content); err != nil {
-		return nil, fmt.Errorf("the configuration is too large: %w", err)
+	documents, err := textfile.ParseYAML(content)
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
-
-	var document yaml.Node
-	// The YAML error is dropped, because it could quote a secret.
-	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 {
-		return nil, errors.New("the configuration is not valid YAML")
+	if len(documents) == 0 {
+		return nil, errors.New("the configuration is empty")
 	}
-	return &Installation{document: withoutAliases(&document)}, nil
+	return &Installation{document: withoutAliases(documents[0])}, nil
 }
 
-// withoutAliases returns a deep copy of n with all YAML aliases expanded. The document must have passed [textfile.CheckYAML].
+// withoutAliases returns a deep copy of n with all YAML aliases expanded. The document must come from [textfile.ParseYAML].
 func withoutAliases(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias

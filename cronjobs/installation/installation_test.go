@@ -214,7 +214,7 @@ func TestAForgedInstallationGetsNoSecretOfTheHost(t *testing.T) {
 		"webhooks: [{name: a, urlFile: secrets/etcdha/secretKey}]" + cluster: "does not include that file",
 		"webhooks: [{name: a, url: '${HOOK}'}]" + cluster:                    "HOOK is not set",
 		"webhooks: [{name: a, urlFile: ../../up}]" + cluster:                 "does not include that file",
-		"clusters: &loop [*loop]":                                            "too large",
+		"clusters: &loop [*loop]":                                            "the limit for YAML",
 		"clusters: 1":                                                        "no cluster shop",
 	} {
 		sealed, err := snapshot.SealInstallation(t.Context(), map[string][]byte{configName: []byte(content)}, &h.recipients)

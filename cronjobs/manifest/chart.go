@@ -16,7 +16,6 @@ import (
 
 	"github.com/etcdha/etcdha/deploy/helm"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/yaml3"
 )
 
 // chart is the Helm chart with its values.
@@ -91,10 +90,7 @@ func toYAML(value any) (string, error) {
 func fromYAML(text string) (map[string]any, error) {
 	var document yamlv4.Node
 	if err := yamlv4.Unmarshal([]byte(text), &document); err != nil {
-		valid, ok := yaml3.Valid([]byte(text))
-		if !ok || yamlv4.Unmarshal(valid, &document) != nil {
-			return nil, err
-		}
+		return nil, err
 	}
 
 	tagAsStrings(&document)

@@ -250,7 +250,6 @@ func TestConfigIsKept(t *testing.T) {
 		"not ASCII":          "# ключ, 鍵, \u2028 \u0085\n" + string(base),
 		"document":           "---\n" + string(base),
 		"a tab":              "# \t tab\n" + string(base),
-		"not valid YAML":     strings.Replace(string(base), "}\n", "}# kept\n", 1), // and accepted by earlier versions
 	} {
 		t.Run(name, func(t *testing.T) {
 			file, raw := written(t, text)

@@ -9,8 +9,6 @@ import (
 	"os"
 
 	"go.yaml.in/yaml/v4"
-
-	"github.com/etcdha/etcdha/internal/yaml3"
 )
 
 // These limits apply to every YAML file that a user passes. The parsed form of a file can need 500 times the memory of its text,
@@ -23,6 +21,9 @@ const (
 	// for each value.
 	maxYAMLIndicators = 2 * maxYAMLValues
 
+	// maxValuesPerIndicator is reached by the colon of a mapping's first entry: the mapping, the key and its value.
+	maxValuesPerIndicator = 3
+
 	// yamlIndicators are the characters of which each entry of a list or mapping needs at least one.
 	yamlIndicators = ",[{:?-"
 )
@@ -33,30 +34,62 @@ func errYAMLBytes(limit int) error {
 	return fmt.Errorf("the file is larger than %d MiB, the limit for YAML", limit>>20)
 }
 
-// CheckYAML returns an error if a YAML text is too large to read. Call it before parsing a user's file. It ignores syntax errors,
-// which the caller's parser will report.
+// ParseYAML returns the documents of a YAML text. It returns an error if the text exceeds a limit, and a [YAMLSyntaxError] if it
+// is invalid.
+func ParseYAML(data []byte) ([]*yaml.Node, error) { return parseYAML(data, maxYAMLBytes) }
+
+func parseYAML(data []byte, maxBytes int) ([]*yaml.Node, error) {
+	if len(data) > maxBytes {
+		return nil, errYAMLBytes(maxBytes)
+	}
+	if countIndicators(data) > maxYAMLIndicators {
+		return nil, errYAMLValues
+	}
+
+	var documents []*yaml.Node
+	size := yamlSize{maxBytes: maxBytes}
+	for decoder := yaml.NewDecoder(bytes.NewReader(data)); ; {
+		document := new(yaml.Node)
+		err := decoder.Decode(document)
+		if errors.Is(err, io.EOF) {
+			return documents, nil
+		}
+		if err != nil {
+			return nil, syntaxError(data, err)
+		}
+
+		if err := size.add([]*yaml.Node{document}); err != nil {
+			return nil, err
+		}
+		documents = append(documents, document)
+	}
+}
+
+func countIndicators(data []byte) (n int) {
+	for _, c := range []byte(yamlIndicators) {
+		n += bytes.Count(data, []byte{c})
+	}
+	return n
+}
+
+// CheckYAML returns an error if a YAML text is too large to read. Call it before another parser reads a user's file.
+//
+// That parser may accept invalid YAML, as that of Kubernetes does. The values of such a text cannot be counted, so it passes only
+// if it cannot exceed the limits.
 func CheckYAML(data []byte) error { return checkYAML(data, maxYAMLBytes) }
 
 func checkYAML(data []byte, maxBytes int) error {
-	if len(data) > maxBytes {
-		return errYAMLBytes(maxBytes)
+	_, err := parseYAML(data, maxBytes)
+	if _, isInvalid := errors.AsType[*YAMLSyntaxError](err); !isInvalid {
+		return err
 	}
 
-	indicators := 0
-	for _, c := range []byte(yamlIndicators) {
-		indicators += bytes.Count(data, []byte{c})
+	mayHaveAliases := bytes.ContainsRune(data, '&') && bytes.ContainsRune(data, '*')
+	mayHaveTooManyValues := maxValuesPerIndicator*countIndicators(data) >= maxYAMLValues
+	if mayHaveAliases || mayHaveTooManyValues {
+		return err
 	}
-	if indicators > maxYAMLIndicators {
-		return errYAMLValues
-	}
-
-	documents, isValid := parseYAML(data)
-	if !isValid { // the caller's parser may be more lenient
-		if valid, ok := yaml3.Valid(data); ok {
-			documents, _ = parseYAML(valid)
-		}
-	}
-	return (&yamlSize{maxBytes: maxBytes}).add(documents)
+	return nil
 }
 
 // CheckKubeconfigs is like [CheckYAML] for kubeconfig files that a library will read. They can have [MaxSize], because their bulk is
@@ -77,18 +110,6 @@ func CheckKubeconfigs(names ...string) error {
 		}
 	}
 	return nil
-}
-
-// parseYAML returns the documents that precede the first syntax error, and reports whether the whole text is valid.
-func parseYAML(data []byte) (documents []*yaml.Node, isValid bool) {
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
-	for {
-		document := new(yaml.Node)
-		if err := decoder.Decode(document); err != nil {
-			return documents, errors.Is(err, io.EOF)
-		}
-		documents = append(documents, document)
-	}
 }
 
 // CheckYAMLNodes returns an error if the nodes together exceed the limits of [CheckYAML]. An alias counts as what it refers to.

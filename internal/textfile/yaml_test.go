@@ -25,17 +25,20 @@ func TestYAMLThatWouldExhaustMemoryIsRefused(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct{ text, want string }{
-		"a long text":                {repeat("a", 3<<20), bytes},
-		"many items":                 {"[" + repeat("{},", 600_000) + "]", values},
-		"a few items too many":       {repeat("- a\n", 100_001), values},
-		"many keys":                  {"{" + repeat("a,", 60_000) + "}", values},
-		"many documents":             {repeat("---\na\n", 60_000), values},
-		"many items, and an error":   {"[" + repeat("a,", 900_000), values},
-		"aliases of a list":          {"- &a [" + repeat("x,", 1000) + "]\n" + repeat("- *a\n", 1000), aliases + "has " + values},
-		"aliases of a long value":    {"- &a " + repeat("x", 1<<20) + "\n" + repeat("- *a\n", 3), aliases + "is " + bytes},
-		"aliases of aliases":         {nested, aliases + "has " + values},
-		"an alias of itself":         {"&a [*a]", aliases + "has " + values},
-		"aliases in an older syntax": {"b: \"b\"#comment\n" + nested, aliases + "has " + values},
+		"a long text":              {repeat("a", 3<<20), bytes},
+		"many items":               {"[" + repeat("{},", 600_000) + "]", values},
+		"a few items too many":     {repeat("- a\n", 100_001), values},
+		"many keys":                {"{" + repeat("a,", 60_000) + "}", values},
+		"many documents":           {repeat("---\na\n", 60_000), values},
+		"many items, and an error": {"[" + repeat("a,", 900_000), values},
+		"aliases of a list":        {"- &a [" + repeat("x,", 1000) + "]\n" + repeat("- *a\n", 1000), aliases + "has " + values},
+		"aliases of a long value":  {"- &a " + repeat("x", 1<<20) + "\n" + repeat("- *a\n", 3), aliases + "is " + bytes},
+		"aliases of aliases":       {nested, aliases + "has " + values},
+		"an alias of itself":       {"&a [*a]", aliases + "has " + values},
+
+		// Kubernetes accepts a comment directly after a quote.
+		"aliases in invalid YAML":    {"b: \"b\"#comment\n" + nested, "invalid YAML in line 1"},
+		"many items in invalid YAML": {"- \"b\"#comment\n" + repeat("- a\n", 100_001), "invalid YAML in line 1"},
 	} {
 		t.Run(name, func(t *testing.T) { expect.Contains(t, textfile.CheckYAML([]byte(c.text)), c.want) })
 	}
@@ -43,7 +46,7 @@ func TestYAMLThatWouldExhaustMemoryIsRefused(t *testing.T) {
 
 func TestOrdinaryYAMLPassesTheLimits(t *testing.T) {
 	for _, text := range []string{
-		"", "a: [unclosed", "a: &a {b: c}\nd: *a\n",
+		"", "a: [unclosed", `a: "b"#comment`, "a: &a {b: c}\nd: *a\n",
 		strings.Repeat("- {name: cp-1, peerURLs: [\"https://10.0.0.1:2380\"]}  # a comment\n", 10_000),
 	} {
 		expect.NoError(t, textfile.CheckYAML([]byte(text)))

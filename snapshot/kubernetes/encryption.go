@@ -7,10 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
 
@@ -107,11 +105,7 @@ func fingerprint(secret []byte) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("etcdha key fingerprint:"), secret...)))
 }
 
-// yamlLine matches the line number in an error from the YAML library.
-var yamlLine = regexp.MustCompile(`yaml: (line \d+): `)
-
-// causeOf explains why a configuration file cannot be parsed. It never quotes err or the file's content, because both
-// could contain part of a key.
+// causeOf explains why a configuration file cannot be parsed. It never quotes err, which could contain part of a key.
 func causeOf(err error, content []byte) string {
 	var notBase64 base64.CorruptInputError
 	var otherType *json.UnmarshalTypeError
@@ -124,22 +118,8 @@ func causeOf(err error, content []byte) string {
 		return "the field " + otherType.Field + " has the wrong type"
 	}
 
-	number := 0
-	for line := range bytes.Lines(content) {
-		number++
-		indentation := line[:len(line)-len(bytes.TrimLeft(line, " \t"))]
-		switch {
-		case !utf8.Valid(line):
-			return fmt.Sprintf("line %d is not UTF-8", number)
-		case bytes.ContainsRune(line, '\u00a0'):
-			return fmt.Sprintf("line %d has a no-break space, perhaps pasted from a web page", number)
-		case bytes.ContainsRune(indentation, '\t'):
-			return fmt.Sprintf("line %d is indented with a tab", number)
-		}
+	if _, err := textfile.ParseYAML(content); err != nil {
+		return err.Error()
 	}
-
-	if found := yamlLine.FindStringSubmatch(err.Error()); found != nil {
-		return found[1] + " is not valid YAML; also check the line before it"
-	}
-	return "line 1 is not valid YAML"
+	return "Kubernetes cannot read its YAML"
 }
