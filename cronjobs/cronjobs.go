@@ -56,11 +56,6 @@ type KindError interface {
 	Kind() string
 }
 
-// Kinder is the earlier name of [KindError].
-//
-// Deprecated: use KindError.
-type Kinder = KindError
-
 // ErrBusy marks an error of [Worker.Do] that means that the job must wait for other work on the members. The attempt is repeated,
 // and does not count as failed.
 var ErrBusy = errors.New("other work on the members is in progress")

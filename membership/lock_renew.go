@@ -128,12 +128,6 @@ func (l *etcdLock) learnEndpoints(ctx context.Context, conn *grpc.ClientConn) er
 	return nil
 }
 
-// LearnEndpoints returns the known endpoints, followed by the advertised client URLs that are not known yet.
-// It adds a loopback address only if a known endpoint is also a loopback address.
-//
-// Deprecated: etcdha itself does not need it any more.
-func LearnEndpoints(known, advertised []string) []string { return etcdclient.Learn(known, advertised) }
-
 // Held implements [Lock]. It checks both the monotonic clock and the wall clock, and uses the shorter remaining time.
 // The monotonic clock alone is not enough, because it stops while a host is suspended.
 func (l *etcdLock) Held(d time.Duration) error {

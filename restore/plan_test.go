@@ -134,48 +134,13 @@ func TestTheSameRestoreOnEachHostMakesOneCluster(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	token := func(digest, id string) string {
-		return must.Get(restore.NewToken(digest, id, strings.NewReader("")))
-	}
-
-	same := token("d1", "friday")
-	expect.Equal(t, "token for the same backup and restore id", token("d1", "friday"), same)
-	if !strings.HasPrefix(same, "etcdha-") || len(same) != len("etcdha-")+16 {
-		t.Errorf("got the token %s, want etcdha- and 16 characters", same)
-	}
-
-	for name, other := range map[string]string{
-		"another backup": token("d2", "friday"), "another restore id": token("d1", "monday"),
-		"the same letters, parted otherwise": token("d1f", "riday"),
-	} {
-		if other == same {
-			t.Errorf("%s: the same token", name)
-		}
-	}
-
 	random := bytes.NewReader([]byte("0123456789abcdef"))
-	first, second := must.Get(restore.NewToken("d1", "", random)), must.Get(restore.NewToken("d1", "", random))
+	first, second := must.Get(restore.NewToken(random)), must.Get(restore.NewToken(random))
 	if first != "etcdha-3031323334353637" || second != "etcdha-3839616263646566" {
-		t.Errorf("without a restore id: %s and %s", first, second)
+		t.Errorf("got the tokens %s and %s", first, second)
 	}
-	if _, err := restore.NewToken("d1", "", random); err == nil {
+	if _, err := restore.NewToken(random); err == nil {
 		t.Error("a token without random bytes")
-	}
-}
-
-// A file and the backup of the same save get the same token.
-func TestDigestOfFile(t *testing.T) {
-	snap := newSnapshot(t)
-	digest := func(b []byte) string { return must.Get(restore.Digest(bytes.NewReader(b), int64(len(b)))) }
-	want := must.Get(restore.Digest(bytes.NewReader(dbtest.Unseal(snap)), int64(len(snap)-32)))
-	if got := digest(snap); got != want || len(got) != 64 {
-		t.Errorf("with its trailer %s, without %s", got, want)
-	}
-	if got := digest(flipped(dbtest.Unseal(snap), 100)); got == want {
-		t.Error("another db has the same digest")
-	}
-	if _, err := restore.Digest(bytes.NewReader(snap), int64(len(snap)+512)); err == nil {
-		t.Error("a file that cannot be read has a digest")
 	}
 }
 

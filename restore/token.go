@@ -33,40 +33,11 @@ func (p *plan) chooseToken(digest []byte) string {
 
 func tokenOf(b []byte) string { return "etcdha-" + hex.EncodeToString(b[:8]) }
 
-// NewToken returns a random cluster token. If restoreID is set, NewToken instead derives the token from restoreID and
-// digest.
-//
-// To get a derived token, prefer setting [Options.RestoreID]. The token then also depends on the members and on
-// [Options.BumpRevision].
-func NewToken(digest, restoreID string, random io.Reader) (string, error) {
-	if restoreID != "" {
-		sum := sha256.Sum256([]byte("etcdha restore\x00" + digest + "\x00" + restoreID))
-		return tokenOf(sum[:]), nil
-	}
-
+// NewToken returns a random cluster token.
+func NewToken(random io.Reader) (string, error) {
 	b := make([]byte, 8)
 	if _, err := io.ReadFull(random, b); err != nil {
 		return "", fmt.Errorf("read random bytes: %w", err)
 	}
 	return tokenOf(b), nil
-}
-
-// Digest returns the SHA-256 of the db in a snapshot file, for use with [NewToken]. It reads the digest
-// from the trailer, which a restore verifies. If the file has no trailer, it computes the digest.
-//
-// Deprecated: Restore needs no digest to make a token.
-func Digest(f io.ReaderAt, size int64) (string, error) {
-	if size%512 == sha256.Size {
-		trailer := make([]byte, sha256.Size)
-		if _, err := f.ReadAt(trailer, size-sha256.Size); err != nil {
-			return "", fmt.Errorf("read snapshot: %w", err)
-		}
-		return hex.EncodeToString(trailer), nil
-	}
-
-	h := sha256.New()
-	if _, err := io.Copy(h, io.NewSectionReader(f, 0, size)); err != nil {
-		return "", fmt.Errorf("read snapshot: %w", err)
-	}
-	return hex.EncodeToString(h.Sum(nil)), nil
 }

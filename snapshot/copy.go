@@ -31,12 +31,7 @@ type Copied struct {
 //
 // If the other store has a backup with the same id and snapshot, Copy adds only missing
 // reports and holds. It skips damaged records and copies the rest.
-func (c *Catalog) Copy(ctx context.Context, b *Backup, to storage.Store) (Copied, error) {
-	return c.CopyWith(ctx, b, to, CopyOptions{})
-}
-
-// CopyWith is [Catalog.Copy] with options.
-func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o CopyOptions) (Copied, error) {
+func (c *Catalog) Copy(ctx context.Context, b *Backup, to storage.Store, o CopyOptions) (Copied, error) {
 	target := &Catalog{
 		Store:      to,
 		Cluster:    b.Cluster.Name,

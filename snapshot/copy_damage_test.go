@@ -78,7 +78,7 @@ func TestFlippedBitIsNotCopied(t *testing.T) {
 			c.to = newMemory()
 			flipping := storagetest.NewFaulty(c.from)
 			flipping.On(storagetest.Open, nth, fault)
-			copied, err := c.catalog(flipping).Copy(t.Context(), c.backup, c.to)
+			copied, err := c.catalog(flipping).Copy(t.Context(), c.backup, c.to, snapshot.CopyOptions{})
 			if flipping.Count(storagetest.Open) < nth {
 				return
 			}
@@ -101,7 +101,7 @@ func TestUnsignedBackupIsNotCopied(t *testing.T) {
 		if c.from.objects[c.key("manifest.sig")] = signature; signature == nil {
 			delete(c.from.objects, c.key("manifest.sig"))
 		}
-		if _, err := c.catalog(c.from).Copy(t.Context(), c.backup, c.to); !errors.Is(err, fail.ErrVerification) || len(c.to.objects) != 0 {
+		if _, err := c.catalog(c.from).Copy(t.Context(), c.backup, c.to, snapshot.CopyOptions{}); !errors.Is(err, fail.ErrVerification) || len(c.to.objects) != 0 {
 			t.Errorf("%s: error %v, the target has %q", name, err, c.to.keys())
 		}
 		if _, err := c.copy(t, c.to); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// CopyOptions are the options of [Catalog.CopyWith].
+// CopyOptions are the options of [Catalog.Copy].
 type CopyOptions struct {
 	// Recipients are the public keys to which the copy is encrypted. If nil, the backup is copied unchanged.
 	// Re-encrypting a backup that has other recipients requires a matching key in [Catalog.Identities].

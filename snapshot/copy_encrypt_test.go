@@ -19,7 +19,7 @@ import (
 
 // copyWith copies the first backup of a vault.
 func (v *vault) copyWith(t testing.TB, to storage.Store, o snapshot.CopyOptions) (snapshot.Copied, error) {
-	return v.catalog(v.store).CopyWith(t.Context(), v.backups[0], to, o)
+	return v.catalog(v.store).Copy(t.Context(), v.backups[0], to, o)
 }
 
 // wantEncrypted checks that a store has only encrypted data, and that the key opens the same snapshot.
@@ -97,17 +97,17 @@ func TestACopyForOtherRecipients(t *testing.T) {
 	v.wantEncrypted(t, to, key)
 
 	withoutKeys := &snapshot.Catalog{Store: v.store, Cluster: "prod"}
-	if _, err := withoutKeys.CopyWith(t.Context(), v.backups[0], newMemory(), o); !errors.Is(err, seal.ErrNoIdentity) {
+	if _, err := withoutKeys.Copy(t.Context(), v.backups[0], newMemory(), o); !errors.Is(err, seal.ErrNoIdentity) {
 		t.Errorf("without an identity: %v", err)
 	}
 	withoutKeys.Identities = key.identities
-	if _, err := withoutKeys.CopyWith(t.Context(), v.backups[0], newMemory(), o); !errors.Is(err, seal.ErrNoIdentity) {
+	if _, err := withoutKeys.Copy(t.Context(), v.backups[0], newMemory(), o); !errors.Is(err, seal.ErrNoIdentity) {
 		t.Errorf("with another identity: %v", err)
 	}
 	// Nobody gets a signature for what somebody else has signed.
 	o.SignKey = signKey(2)
 	withoutKeys.Identities = v.identities
-	_, err := withoutKeys.CopyWith(t.Context(), v.backups[0], newMemory(), o)
+	_, err := withoutKeys.Copy(t.Context(), v.backups[0], newMemory(), o)
 	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "--verify-key") {
 		t.Errorf("signed by another key: %v", err)
 	}
@@ -128,7 +128,7 @@ func TestFilesForOtherRecipients(t *testing.T) {
 	s.mustSave()
 	s.catalog.Identities = old.identities
 	backups, _ := list(t, s.catalog)
-	must.Get(s.catalog.CopyWith(t.Context(), backups[0], to, snapshot.CopyOptions{Recipients: key.recipients}))
+	must.Get(s.catalog.Copy(t.Context(), backups[0], to, snapshot.CopyOptions{Recipients: key.recipients}))
 	c := &snapshot.Catalog{Store: to, Cluster: "prod", Identities: key.identities}
 	copied, _ := list(t, c)
 	if files := must.Get(must.Get(c.Files(t.Context(), copied[0])).All()); len(files) != 2 || string(files[0].Data) != "content of ca.crt" {
@@ -171,7 +171,7 @@ func TestAnEncryptedCopyThatFailsAndIsLocked(t *testing.T) {
 	o := snapshot.CopyOptions{Recipients: newAgeKey(t).recipients}
 	ctx, opened := newCountdown(t, 2) // the manifest, which is not there, and the data
 	locked := &faulty{Store: to, open: opened(to), del: func(context.Context, string) error { return storage.ErrLocked }}
-	if _, err := v.catalog(v.store).CopyWith(ctx, v.backups[0], locked, o); !errors.Is(err, context.Canceled) {
+	if _, err := v.catalog(v.store).Copy(ctx, v.backups[0], locked, o); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: %v", err)
 	}
 	if _, err := v.copyWith(t, to, o); !errors.Is(err, storage.ErrExist) || !strings.Contains(fail.Hint(err), "For now, copy to another") {
@@ -184,7 +184,7 @@ func TestAnEncryptedCopyThatIsInterrupted(t *testing.T) {
 	v, key, to := newVault(t, false), newAgeKey(t), newMemory()
 	o := snapshot.CopyOptions{Recipients: key.recipients}
 	ctx, opened := newCountdown(t, 2) // the manifest, which is not there, and the data
-	_, err := v.catalog(v.store).CopyWith(ctx, v.backups[0], &faulty{Store: to, open: opened(to)}, o)
+	_, err := v.catalog(v.store).Copy(ctx, v.backups[0], &faulty{Store: to, open: opened(to)}, o)
 	if !errors.Is(err, context.Canceled) || len(to.keys()) > 0 {
 		t.Errorf("%v, left are %q", err, to.keys())
 	}

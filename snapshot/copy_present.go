@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// FindCopies reports for each backup whether another store has it with all its records, so that [Catalog.CopyWith] would add
+// FindCopies reports for each backup whether another store has it with all its records, so that [Catalog.Copy] would add
 // nothing. It lists that store once, and reads the original manifests there. Of the other objects, it compares only names and sizes.
 func (c *Catalog) FindCopies(ctx context.Context, backups []*Backup, to storage.Store, o CopyOptions) ([]bool, error) {
 	target := &Catalog{Store: to, Cluster: c.Cluster, Lineage: c.Lineage, VerifyKeys: c.VerifyKeys, Now: c.Now}

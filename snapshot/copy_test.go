@@ -39,7 +39,7 @@ func (c *copying) key(name string) string { return keyOf(c.backup.Manifest, name
 func (c *copying) copy(t testing.TB, to storage.Store) (snapshot.Copied, error) {
 	source := &snapshot.Catalog{Store: c.from, Cluster: "prod"}
 	backups, _ := list(t, source)
-	return source.Copy(t.Context(), backups[0], to)
+	return source.Copy(t.Context(), backups[0], to, snapshot.CopyOptions{})
 }
 
 // wantSame checks that the target equals the source, byte for byte.
@@ -70,7 +70,7 @@ func TestACopyIsTheSameByteForByte(t *testing.T) {
 	// A copy of the copy, to a third store.
 	third := newMemory()
 	backups, _ := list(t, c.catalog(c.to))
-	if _, err := c.catalog(c.to).Copy(t.Context(), backups[0], third); err != nil {
+	if _, err := c.catalog(c.to).Copy(t.Context(), backups[0], third, snapshot.CopyOptions{}); err != nil {
 		t.Errorf("the copy of the copy has %q, error %v", third.keys(), err)
 	} else if diff := cmp.Diff(c.from.objects, third.objects); diff != "" {
 		t.Errorf("objects of the copy of the copy (-want +got):\n%s", diff)
@@ -87,7 +87,7 @@ func TestCopyReportsProgress(t *testing.T) {
 		}
 		done = d
 	}
-	must.Get(source.Copy(t.Context(), c.backup, c.to))
+	must.Get(source.Copy(t.Context(), c.backup, c.to, snapshot.CopyOptions{}))
 	if done != c.backup.Stored.Size {
 		t.Errorf("the last progress was %d of %d", done, c.backup.Stored.Size)
 	}
@@ -138,7 +138,7 @@ func TestACopyThatIsCancelledLeavesNothingListed(t *testing.T) {
 		c.to = newMemory()
 		ctx, opened := newCountdown(t, nth)
 		source := c.catalog(&faulty{Store: c.from, open: opened(c.from)})
-		_, err := source.Copy(ctx, c.backup, obedient{c.to})
+		_, err := source.Copy(ctx, c.backup, obedient{c.to}, snapshot.CopyOptions{})
 		if err == nil {
 			if nth < 6 {
 				t.Errorf("only %d objects were opened", nth-1)

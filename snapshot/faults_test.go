@@ -173,7 +173,7 @@ func TestCopyThroughEveryFault(t *testing.T) {
 				} else {
 					target = arrange(to)
 				}
-				_, err := source.Copy(ctx, b, target)
+				_, err := source.Copy(ctx, b, target, snapshot.CopyOptions{})
 				if err == nil {
 					wantWhole(t, to, all, b.ID)
 				} else {
@@ -192,7 +192,7 @@ func copyAgain(t *testing.T, from, to storage.Store, all older) {
 	t.Helper()
 	source := &snapshot.Catalog{Store: from, Cluster: "prod"}
 	b := must.Get(source.Resolve(t.Context(), "latest", nil))
-	_, err := source.Copy(t.Context(), b, to)
+	_, err := source.Copy(t.Context(), b, to, snapshot.CopyOptions{})
 	backups, _ := list(t, &snapshot.Catalog{Store: to, Cluster: "prod"})
 	if err == nil {
 		wantWhole(t, to, all, b.ID)

@@ -59,7 +59,7 @@ func TestFilesBesideTheSnapshot(t *testing.T) {
 	}
 
 	other := &snapshot.Catalog{Store: newMemory(), Cluster: "prod", Identities: key.identities}
-	must.Get(s.catalog.Copy(t.Context(), b, other.Store))
+	must.Get(s.catalog.Copy(t.Context(), b, other.Store, snapshot.CopyOptions{}))
 	wantFiles(other)
 
 	store := inMemory(t, other.Store)

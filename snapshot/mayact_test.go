@@ -30,7 +30,7 @@ func TestCopyWithoutMayAct(t *testing.T) {
 		return errPassive
 	}
 
-	if _, err := c.Copy(t.Context(), v.backups[0], to); !errors.Is(err, errPassive) {
+	if _, err := c.Copy(t.Context(), v.backups[0], to, snapshot.CopyOptions{}); !errors.Is(err, errPassive) {
 		t.Errorf("copy: %v", err)
 	}
 	if keys := strings.Join(to.keys(), " "); strings.Contains(keys, "manifest.json") {
@@ -38,7 +38,7 @@ func TestCopyWithoutMayAct(t *testing.T) {
 	}
 
 	c.MayAct = func() error { return nil }
-	if _, err := c.Copy(t.Context(), v.backups[0], to); err != nil {
+	if _, err := c.Copy(t.Context(), v.backups[0], to, snapshot.CopyOptions{}); err != nil {
 		t.Errorf("if MayAct succeeds: %v", err)
 	}
 }

@@ -69,11 +69,6 @@ func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 	return m.comparePlace(other) == otherPlace
 }
 
-// WriterBefore returns the same text as [Manifest.Writer]. It ignores its argument.
-//
-// Deprecated: Use [Manifest.Writer].
-func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
-
 // beforeMoves finds each point in a lineage at which the members' addresses changed (a move), and returns the last backup
 // before each move. It omits backups older than originalGracePeriod. The input and the result are sorted oldest first.
 //

@@ -49,7 +49,7 @@ func TestPlainDataNeedsAChoice(t *testing.T) {
 			} else {
 				plain := must.Get(source.save()).Stores[0].Backup
 				copying := snapshot.CopyOptions{Recipients: choice.Recipients, AllowsPlain: choice.AllowsPlain}
-				_, err = source.catalog.CopyWith(t.Context(), plain, s.catalog.Store, copying)
+				_, err = source.catalog.Copy(t.Context(), plain, s.catalog.Store, copying)
 			}
 
 			what := fmt.Sprintf("seed %d, step %d (%v)", seed, step, err)

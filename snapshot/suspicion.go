@@ -52,23 +52,6 @@ func lastSuspicious(backups []*Backup) *Backup {
 	return nil
 }
 
-// SinceTrusted returns the newest readable, trusted, ordinary backup of any lineage, followed by all later backups.
-// It returns nil if no backup is trusted.
-//
-// Deprecated: Use [Catalog.Find], which also says which backups are unreadable or misdated.
-func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
-	listed, err := c.Index(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	found, _ := c.newest(ctx, listed, searchFilter{}) // a backup that cannot be read is not an error here
-	if found.Backup == nil {
-		return nil, ctx.Err()
-	}
-	return append([]*Backup{found.Backup}, found.Later()...), nil
-}
-
 // minBump is used to recognize a restore that has bumped the revision, that is, raised it far ahead. Such a restore is
 // assumed if the revision has grown by at least minBump since a backup. No workload writes this many revisions between two
 // backups.

@@ -234,7 +234,7 @@ func TestAccept(t *testing.T) {
 
 	to.commit(b.Manifest)
 	to.objects[keyOf(b.Manifest, b.Stored.Name)] = make([]byte, b.Stored.Size)
-	must.Get(c.Copy(t.Context(), must.Get(c.Resolve(t.Context(), b.ID, nil)), to))
+	must.Get(c.Copy(t.Context(), must.Get(c.Resolve(t.Context(), b.ID, nil)), to, snapshot.CopyOptions{}))
 	copied := must.Get((&snapshot.Catalog{Store: to, Cluster: "prod"}).Resolve(t.Context(), snapshot.Latest, nil))
 	if copied.ID != b.ID {
 		t.Errorf("the latest copy is %s", copied.ID)

@@ -16,7 +16,7 @@ import (
 func TestSweepDuringACopy(t *testing.T) {
 	k := keep(t, 3)
 	target := newMemory()
-	_, err := k.catalog.Copy(t.Context(), k.backup, swept(target))
+	_, err := k.catalog.Copy(t.Context(), k.backup, swept(target), snapshot.CopyOptions{})
 	if err == nil || !strings.Contains(err.Error(), "upload: try again") {
 		t.Errorf("error %v", err)
 	}
@@ -24,7 +24,7 @@ func TestSweepDuringACopy(t *testing.T) {
 	if backups, problems := list(t, c); len(backups) != 0 || len(problems) != 0 {
 		t.Errorf("listed: %q, %v", ids(backups), problems)
 	}
-	if _, err := k.catalog.Copy(t.Context(), k.backup, target); err != nil {
+	if _, err := k.catalog.Copy(t.Context(), k.backup, target, snapshot.CopyOptions{}); err != nil {
 		t.Errorf("copied again: %v", err)
 	}
 	if backups, _ := list(t, c); len(backups) != 1 {

@@ -41,13 +41,6 @@ func (l *Lost) String() string {
 		l.Members, humanize.Comma(l.Revision), l.Backup, l.Store, humanize.Comma(l.Had))
 }
 
-// LostHint says what to do about [Lost].
-//
-// Deprecated: use [Remedies.Lost], which names the command that brings the data back.
-const LostHint = "if the cluster was restored or created again on purpose: " +
-	"etcdha snapshot save, and then etcdha snapshot accept ID in each store; " +
-	"if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
-
 // FindLost compares the cluster with the newest trusted backup in each store, and describes the data that the cluster has
 // lost. A backup is trusted if it does not seem to lack data, or if the user has accepted it. FindLost returns nil if no
 // data is lost. The verdict, the alert, the audit and "etcdha recover" all use FindLost.

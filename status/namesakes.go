@@ -24,12 +24,6 @@ func (Namesake) Hint() string {
 		"etcdha snapshot save\netcdha snapshot accept latest"
 }
 
-// NamesakeHint says what to do about a [Namesake].
-//
-// Deprecated: use [Namesake.Hint]. Its advice also works if the newest backup in the store comes from the other cluster.
-const NamesakeHint = "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename: " +
-	"etcdha snapshot accept latest"
-
 func (c *Cluster) hasNamesake() bool {
 	return slices.ContainsFunc(c.Stores, func(s Store) bool { return len(s.Namesakes) > 0 })
 }

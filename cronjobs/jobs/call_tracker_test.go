@@ -127,7 +127,7 @@ func TestStoreHangsDuringSave(t *testing.T) {
 	}
 
 	w.recovers(b)
-	w.stores.openStore = OpenStore
+	w.stores.openStore = NewStores().openStore
 	if summary := w.mustDo(jobname.Snapshot, w.slot()); !strings.Contains(summary, "in hung and sound,") {
 		t.Errorf("summary %q", summary)
 	}

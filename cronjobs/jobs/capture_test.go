@@ -237,7 +237,7 @@ func TestCaptureRefusesALockedStore(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "locked")
 	w.stores.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
-		s, err := OpenStore(ctx, c, now, random)
+		s, err := NewStores().openStore(ctx, c, now, random)
 		return locking{s}, err
 	}
 	err := w.worker().Capture(t.Context(), new(captures).run("locked"))

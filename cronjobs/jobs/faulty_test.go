@@ -61,7 +61,7 @@ func (f *faulty) Put(ctx context.Context, key string, r io.Reader) error {
 func (w *world) through(store string, f *faulty) {
 	dir := w.dirs[store]
 	w.stores.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
-		s, err := OpenStore(ctx, c, now, random)
+		s, err := NewStores().openStore(ctx, c, now, random)
 		if err == nil && c.URL == dir {
 			own := *f
 			own.Store = s
@@ -126,7 +126,7 @@ func TestDirectoryHangsOnOpen(t *testing.T) {
 				tries.Add(1)
 				<-end
 			}
-			return OpenStore(ctx, c, now, random)
+			return NewStores().openStore(ctx, c, now, random)
 		}
 		for range 3 {
 			open, lost := w.worker().openStores(t.Context())

@@ -235,7 +235,7 @@ func (s *snapshotRun) copyInto(ctx context.Context, have []*storedBackup, v *ope
 
 	for _, from := range have {
 		var copied snapshot.Copied
-		copied, err = from.CopyWith(ctx, from.backup, v.Store, snapshot.CopyOptions{AllowsPlain: s.seal.AllowsPlain})
+		copied, err = from.Copy(ctx, from.backup, v.Store, snapshot.CopyOptions{AllowsPlain: s.seal.AllowsPlain})
 		if err == nil {
 			if copied.Damaged != nil {
 				s.Log.Warn("copied a backup, but skipped damaged metadata files (reports or holds); the backup itself was copied in full",

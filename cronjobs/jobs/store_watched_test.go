@@ -174,7 +174,7 @@ func TestStoreIsMountedAgain(t *testing.T) {
 				var tries atomic.Int32
 				w.stores.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
 					if anew.Load() {
-						return OpenStore(ctx, c, now, random)
+						return NewStores().openStore(ctx, c, now, random)
 					}
 					tries.Add(1)
 					if where == "open" {

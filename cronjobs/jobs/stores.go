@@ -66,6 +66,7 @@ func NewStores() *Stores {
 		files:       make(map[string]*callTracker),
 	}
 
+	// A missing directory is never created: if the backup disk is not mounted, backups must not fill the underlying file system.
 	s.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
 		return kinds.Open(ctx, c.URL, false, storage.OpenOptions{Now: now, Random: random, Secrets: c.Secrets(), Log: s.log.Load()})
 	}
@@ -222,10 +223,4 @@ func readSmall[T any](ctx context.Context, w *Worker, read func() T) (T, error) 
 	defer func() { <-w.Stores.reads }()
 
 	return callOrAbandon(ctx, w.Log, 0, func() (T, error) { return read(), nil })
-}
-
-// OpenStore opens a configured store. It never creates a missing directory: if the backup disk is not mounted, backups
-// must not fill the underlying file system.
-func OpenStore(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
-	return NewStores().openStore(ctx, c, now, random)
 }

@@ -25,6 +25,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
+	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // installation is what etcdha init sets up, with a member and a metered bucket.
@@ -101,7 +103,9 @@ func (in *installation) initialize(ctx context.Context, isLocked bool) error {
 // a report, as under the jobs of init.
 func (in *installation) addBackups(ctx context.Context, ages []time.Duration) error {
 	in.o.progress("storing %d backups", len(ages))
-	store, err := jobs.OpenStore(ctx, in.cluster.Stores[0], time.Now, rand.Reader)
+	configured := in.cluster.Stores[0]
+	options := storage.OpenOptions{Now: time.Now, Random: rand.Reader, Secrets: configured.Secrets()}
+	store, err := kinds.Open(ctx, configured.URL, false, options)
 	if err != nil {
 		return err
 	}

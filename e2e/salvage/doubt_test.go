@@ -30,7 +30,7 @@ func (c *crash) leavesOutADoubtfulValue(t *testing.T) {
 	prints(t, 10, "restore "+dir+" --data-dir="+t.TempDir(), key, "etcdha restore salvage "+dir+" --accept-missing --out salvaged.db")
 	prints(t, 0, "snapshot inspect "+dir, "omitting values that look damaged", key)
 
-	plan, err := salvage.OpenWith(t.Context(), salvage.Options{Dirs: []string{dir}})
+	plan, err := salvage.Open(t.Context(), salvage.Options{Dirs: []string{dir}})
 	expect.NoError(t, err)
 	if plan.Members[0].Err() == nil {
 		t.Error("recover and member join would start etcd with the directory")

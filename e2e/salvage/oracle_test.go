@@ -130,7 +130,7 @@ func (c *trial) run() (outcome string) {
 
 // salvage reports in hasMore that there is a partial result, which was not accepted.
 func (c *trial) salvage(o salvage.Options, dir string) (outcome string, hasMore bool, err error) {
-	plan, err := salvage.OpenWith(c.t.Context(), o)
+	plan, err := salvage.Open(c.t.Context(), o)
 	if err != nil {
 		return "", false, err
 	}

@@ -74,7 +74,7 @@ func salvageSnapshot(ctx context.Context, survivors []*throwaway.Server, file st
 		dirs = append(dirs, m.DataDir)
 	}
 
-	plan, err := salvage.Open(ctx, dirs...)
+	plan, err := salvage.Open(ctx, salvage.Options{Dirs: dirs})
 	if err != nil {
 		return nil, err
 	}

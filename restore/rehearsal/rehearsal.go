@@ -52,7 +52,7 @@ type Options struct {
 
 	Then []Stage // additional stages to run on the restored cluster
 
-	Keys        int64         // number of live keys in the snapshot, used by [Check]; 0 if unknown
+	Keys        int64         // number of live keys in the snapshot, used by [Options.CheckHost]; 0 if unknown
 	BootTimeout time.Duration // defaults to DefaultBootTimeout
 	Now         func() time.Time
 	Random      io.Reader
@@ -165,11 +165,6 @@ func (o Options) Room(size int64) int64 {
 	return members * (size + size/8 + walAllowance)
 }
 
-// Check is [Options.CheckHost] without a context.
-func Check(size, extraBytes int64, o Options) error {
-	return o.CheckHost(context.Background(), size, extraBytes)
-}
-
 const diskSpaceHint = "free up space, or choose a spool directory with more room"
 
 // CheckHost returns an error if this host lacks the disk space or the memory to rehearse a snapshot of size bytes.
@@ -227,7 +222,7 @@ func doNothing(*throwaway.Cluster) error { return nil }
 // runCluster restores, starts and checks one cluster, runs the callback, and removes the cluster. If a stage fails, or
 // the etcd command is wrong, it keeps the members' logs.
 func (r *rehearsal) runCluster(ctx context.Context, bumped bool, callback func(*throwaway.Cluster) error) (err error) {
-	token, err := restore.NewToken("", "", r.Random)
+	token, err := restore.NewToken(r.Random)
 	if err != nil {
 		return err
 	}

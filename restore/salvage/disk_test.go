@@ -302,7 +302,7 @@ func optionsFor(t *testing.T, s script, disks ...disk) (o Options) {
 
 func planFor(t *testing.T, o Options) *Plan {
 	t.Helper()
-	p, err := OpenWith(t.Context(), o)
+	p, err := Open(t.Context(), o)
 	expect.NoError(t, err)
 	t.Cleanup(func() { _ = p.Close() })
 	return p

@@ -25,7 +25,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Options are the options of [OpenWith].
+// Options are the options of [Open].
 type Options struct {
 	Dirs   []string // the members' data directories, or their "member" subdirectories
 	WALDir string   // etcd's --wal-dir; use it only with a single data directory
@@ -99,20 +99,11 @@ type Plan struct {
 	doubts         doubts
 }
 
-// Open calls [OpenWith] with default options. It returns [Plan.Err] if no exact state can be recovered from the directories.
-func Open(ctx context.Context, dirs ...string) (*Plan, error) {
-	p, err := OpenWith(ctx, Options{Dirs: dirs})
-	if err == nil && p.Err() != nil {
-		return nil, errors.Join(p.Err(), p.Members[0].Err(), p.Close())
-	}
-	return p, err
-}
-
-// OpenWith reads the data directories and decides what can be recovered. It writes nothing.
+// Open reads the data directories and decides what can be recovered. It writes nothing.
 //
 // It returns an error if a directory is in use or belongs to another cluster, but not if files are damaged. The dbs
 // stay locked until the plan is closed, so etcd cannot start with them.
-func OpenWith(ctx context.Context, o Options) (*Plan, error) {
+func Open(ctx context.Context, o Options) (*Plan, error) {
 	if len(o.Dirs) == 0 {
 		return nil, fail.WithHint(fail.Usagef("no data directory given"),
 			"specify the data directories of all remaining members, such as /var/lib/etcd")

@@ -43,24 +43,6 @@ const (
 	ChecksumNone  = "none"
 )
 
-// Param is a setting in the query of a store's URL. It also has a flag and an
-// environment variable.
-type Param struct {
-	Name  string
-	Usage string
-	Bool  bool
-}
-
-// Params lists all settings in the query of a store's URL.
-var Params = params()
-
-func params() (all []Param) {
-	for _, s := range new(Settings).query().Settings {
-		all = append(all, Param{Name: s.Name, Usage: s.Usage, Bool: s.Bool})
-	}
-	return all
-}
-
 const notInURL = "credentials come from the environment, a profile or a role, never from a URL"
 
 func (s *Settings) query() setting.Query {
@@ -97,7 +79,7 @@ func (s *Settings) query() setting.Query {
 	}
 }
 
-// Parse parses a store URL of the form s3://bucket/prefix?name=value. [Params] lists the valid names. Errors wrap
+// Parse parses a store URL of the form s3://bucket/prefix?name=value. [Kind] lists the valid names. Errors wrap
 // [fail.ErrUsage], and never quote a setting's value.
 func Parse(u *url.URL) (Settings, error) {
 	s := Settings{

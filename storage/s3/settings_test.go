@@ -184,7 +184,7 @@ func FuzzSettings(f *testing.F) {
 
 // Flags and environment variables are generated from this table.
 func TestParams(t *testing.T) {
-	for _, p := range s3.Params {
+	for _, p := range s3.Kind.Params {
 		expect.Equal(t, p.Name+": has a usage text", p.Usage != "", true)
 		expect.Equal(t, "name", p.Name, strings.ToLower(p.Name))
 		expect.Omits(t, p.Name, "_", " ", "=")

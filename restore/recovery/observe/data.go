@@ -32,7 +32,7 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 	}
 
 	var d *recovery.Data
-	switch plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir}); {
+	switch plan, err := salvage.Open(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir}); {
 	case errors.Is(err, fail.ErrUnsafe):
 		d = readLiveData(ctx, files)
 		stamp = ""

@@ -153,7 +153,7 @@ func (j *joiner) findDamage(ctx context.Context) error {
 		return nil
 	}
 
-	plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{j.service.DataDir}, WALDir: j.service.WALDir})
+	plan, err := salvage.Open(ctx, salvage.Options{Dirs: []string{j.service.DataDir}, WALDir: j.service.WALDir})
 	if err != nil {
 		j.Log.Debug("cannot check the data directory for damage", "error", err)
 		return nil

@@ -67,7 +67,7 @@ func (o *Store) OpenSalvage(
 	}
 
 	c.Log.Info("checking the raft logs and the dbs")
-	s.Plan, err = salvage.OpenWith(ctx, options)
+	s.Plan, err = salvage.Open(ctx, options)
 	if err != nil {
 		return nil, err
 	}

@@ -182,7 +182,7 @@ func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 
 	for _, to := range stores.Open {
 		copying := snapshot.CopyOptions{AllowsPlain: o.AllowsPlainCopies(to.Catalog.Store.String())}
-		_, copyErr := newest.Catalog.CopyWith(ctx, newest.Backup, to.Catalog.Store, copying)
+		_, copyErr := newest.Catalog.Copy(ctx, newest.Backup, to.Catalog.Store, copying)
 		err = errors.Join(err, copyErr)
 	}
 	// Report the stores that could not be opened. Do not try to copy to them, because each attempt would wait for the store

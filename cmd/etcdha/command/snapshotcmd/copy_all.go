@@ -117,7 +117,7 @@ func runCopies(ctx context.Context, copies []*backupCopy, to storage.Store, seal
 
 			from := *k.catalog
 			from.Progress = func(done, _ int64) { progress.set(k, done) }
-			k.copied, k.err = from.CopyWith(ctx, k.Backup, to, seal)
+			k.copied, k.err = from.Copy(ctx, k.Backup, to, seal)
 			progress.set(k, k.Stored.Size)
 			return nil
 		})
