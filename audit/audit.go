@@ -53,12 +53,7 @@ type Finding struct {
 	// this finding.
 	Cause string `json:"cause,omitempty"`
 
-	// evidence is a pointer so that Finding values can be compared with ==.
-	*evidence
-}
-
-// evidence holds the private details that are needed to merge findings, link them to their causes, and sort them.
-type evidence struct {
+	// The remaining fields serve to merge findings, link them to their causes, and sort them.
 	sentence sentence
 	broken   bool     // true if something does not work right now
 	hosts    []string // the affected hosts; empty for the whole control plane
@@ -155,6 +150,6 @@ func (r *Result) add(v Verdict, remedy, format string, args ...any) *Finding {
 		}
 	}
 
-	r.Findings = append(r.Findings, Finding{Verdict: v, Text: text.String(), Remedy: remedy, evidence: &evidence{sentence: text}})
+	r.Findings = append(r.Findings, Finding{Verdict: v, Text: text.String(), Remedy: remedy, sentence: text})
 	return &r.Findings[len(r.Findings)-1]
 }

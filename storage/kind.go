@@ -116,9 +116,6 @@ type OpenOptions struct {
 	// Secrets holds credentials, keyed by the names in [Credentials]. If it is empty, the store takes its credentials
 	// from the environment.
 	Secrets map[string]string
-
-	// These fields are an alternative to the Secrets map for passing S3 credentials.
-	AccessKey, SecretKey, SessionToken string
 }
 
 // colonHost matches a URL with a colon in its host. Ceph names buckets TENANT:BUCKET, and [url.Parse] would mistake

@@ -29,6 +29,8 @@ type File struct {
 }
 
 func (f *File) shape() *shape {
+	store, _ := new(Store).shape()
+
 	f.Concurrency = 4
 
 	return &shape{"the file", []key{
@@ -39,7 +41,7 @@ func (f *File) shape() *shape {
 			f.Webhooks = r.webhooks(from)
 			return true
 		}},
-		{name: "stores", kind: byName, below: new(Store).shape(), read: func(r *reader, from section) bool {
+		{name: "stores", kind: byName, below: store, read: func(r *reader, from section) bool {
 			r.stores = r.storesByName(from)
 			f.Stores = r.stores
 			return true

@@ -51,7 +51,7 @@ func TestSmallestFile(t *testing.T) {
 		t.Fatalf("got %d stores, want 1: %+v", len(c.Stores), c.Stores)
 	}
 	expect.Equal(t, "store URL", c.Stores[0].URL, "s3://backups/etcd?region=eu-central-1")
-	expect.Equal(t, "access key", c.Stores[0].AccessKey, "")
+	expect.Equal(t, "credentials", c.Stores[0].Credentials, nil)
 
 	if len(c.Jobs) != 1 {
 		t.Fatalf("got %d jobs, want 1: %+v", len(c.Jobs), c.Jobs)
@@ -189,9 +189,7 @@ func TestScalarsAndVariablesAreReadAsText(t *testing.T) {
 	store := file.Clusters[0].Stores[0]
 	expect.Equal(t, "store name", store.Name, "1.10")
 	expect.Equal(t, "store URL", store.URL, "s3://backups/etcd")
-	expect.Equal(t, "access key", store.AccessKey, "AKIA")
-	expect.Equal(t, "secret key", store.SecretKey.Reveal(), "hunter2")
-	expect.Equal(t, "session token", store.SessionToken.Reveal(), "hunter2")
+	expect.Equal(t, "credentials", store.Secrets(), map[string]string{"accessKey": "AKIA", "secretKey": "hunter2", "sessionToken": "hunter2"})
 
 	a, b := file.Clusters[0], file.Clusters[1]
 	expect.Equal(t, "first cluster: name", a.Name, "1.10")

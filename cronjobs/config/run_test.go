@@ -56,7 +56,7 @@ func TestARunNeedsOnlyItsOwnSecrets(t *testing.T) {
 	c := f.Clusters[0]
 	expect.Equal(t, "number of clusters", len(f.Clusters), 1)
 	expect.Equal(t, "number of stores", len(f.Stores), 1)
-	expect.Equal(t, "secret key", c.Stores[0].SecretKey.Reveal(), "key")
+	expect.Equal(t, "secret key", c.Stores[0].Secrets()["secretKey"], "key")
 	expect.Equal(t, "backups to keep", c.Keep.Last, 3)
 	expect.Equal(t, "number of jobs", len(c.Jobs), 3)
 	if got := strings.Join(c.Encryption.KeyFiles(), " "); got != "identity verify " {

@@ -18,57 +18,21 @@ type Store struct {
 	Name string
 	URL  string // same syntax as the --store flag
 
-	// AccessKey, SecretKey and SessionToken are S3 credentials. If they are empty, the SDK looks for credentials itself.
-	AccessKey               string
-	SecretKey, SessionToken Secret
-
-	// Others holds the credentials of stores other than S3. They are encoded in one string, so that Store values stay
-	// comparable. Use [Store.Secrets] to decode them.
-	Others Secret
+	// Credentials has the non-empty credentials, by the names in [storage.Credentials]. Without any, the store takes its
+	// credentials from the environment.
+	Credentials map[string]Secret
 
 	// Keep is the store's own retention policy, or the zero value if it has none. See [Cluster.KeepIn].
 	Keep retention.Policy
 }
 
-// Secrets returns the store's non-empty credentials by name, in the form that [storage.OpenOptions] expects.
+// Secrets returns the credentials in plain text, for [storage.OpenOptions].
 func (s Store) Secrets() map[string]string {
 	all := make(map[string]string)
-	for name, field := range s.secretFields() {
-		if *field != "" {
-			all[name] = *field
-		}
+	for name, secret := range s.Credentials {
+		all[name] = secret.Reveal()
 	}
 	return all
-}
-
-// ownFields returns pointers to the S3 credential fields of s, by secret name.
-func (s *Store) ownFields() map[string]*string {
-	return map[string]*string{"accessKey": &s.AccessKey, "secretKey": (*string)(&s.SecretKey), "sessionToken": (*string)(&s.SessionToken)}
-}
-
-// secretFields returns a pointer to the value of every possible store secret, by name. For the secrets that are encoded
-// in s.Others, the pointers refer to copies; call [Store.setOthers] to write them back.
-func (s *Store) secretFields() map[string]*string {
-	fields := s.ownFields()
-	others, _ := url.ParseQuery(s.Others.Reveal()) // cannot fail, because setOthers encoded the string
-	for _, secret := range storeSecrets() {
-		if fields[secret.Name] == nil {
-			fields[secret.Name] = new(others.Get(secret.Name))
-		}
-	}
-	return fields
-}
-
-// setOthers encodes the secrets that have no dedicated field into s.Others.
-func (s *Store) setOthers(fields map[string]*string) {
-	own := s.ownFields()
-	others := make(url.Values)
-	for name, field := range fields {
-		if own[name] == nil && *field != "" {
-			others.Set(name, *field)
-		}
-	}
-	s.Others = Secret(others.Encode())
 }
 
 // storeSecrets returns the secrets that the storage backends define.
@@ -93,21 +57,22 @@ func secretStoreKeys() string {
 
 const storeShape = "a store"
 
-func (s *Store) shape() *shape { return s.shapeWith(s.secretFields()) }
-
-func (s *Store) shapeWith(secrets map[string]*string) *shape {
+// shape returns the keys of a store, and the variables into which its credentials are read, by name.
+func (s *Store) shape() (*shape, map[string]*string) {
 	address := text("url", &s.URL, asWritten)
 	address.example = "s3://backups/etcd?region=eu-central-1"
 
 	keys := []key{address, s.keepKey()}
+	secrets := make(map[string]*string)
 	for _, s := range storeSecrets() {
+		secrets[s.Name] = new(string)
 		if s.File {
 			keys = append(keys, file(s.Name, secrets[s.Name]))
 		} else {
 			keys = append(keys, secret(storeShape, s.Name, secrets[s.Name])...)
 		}
 	}
-	return &shape{storeShape, keys}
+	return &shape{storeShape, keys}, secrets
 }
 
 func (r *reader) storesByName(from section) []Store {
@@ -122,11 +87,14 @@ func (r *reader) storesByName(from section) []Store {
 		e := m.entries[name]
 		r.checkName(value{path: e.path, line: e.line, text: name})
 
-		store := &Store{Name: name}
-		secrets := store.secretFields()
-		s := store.shapeWith(secrets)
+		store := &Store{Name: name, Credentials: make(map[string]Secret)}
+		s, secrets := store.shape()
 		r.fill(s, section{r.mapping(s, e.path, e)})
-		store.setOthers(secrets)
+		for name, secret := range secrets {
+			if *secret != "" {
+				store.Credentials[name] = Secret(*secret)
+			}
+		}
 
 		r.checkStore(store, func(name string) value { return r.valueOf(secrets[name]) })
 		all = append(all, *store)
@@ -218,10 +186,9 @@ func (s Store) CAFile() string {
 // Files returns the paths of the files that are read when the store is opened. The result contains "" for each unset file.
 func (s Store) Files() []string {
 	names := []string{s.CAFile()}
-	secrets := s.Secrets()
 	for _, secret := range storeSecrets() {
 		if secret.File {
-			names = append(names, secrets[secret.Name])
+			names = append(names, s.Credentials[secret.Name].Reveal())
 		}
 	}
 	return names

@@ -231,7 +231,7 @@ func (s *Installer) checkReadable(store config.Store) error {
 	}
 
 	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
-	if len(store.Secrets()) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
+	if len(store.Credentials) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
 		return fail.WithHint(fail.Usagef("the store %s uses credentials from this shell, which the service will not have", store.Name),
 			"add the credentials to the store's settings in %s; see docs/daemon-config.md#stores", s.Config)
 	}

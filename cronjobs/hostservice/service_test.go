@@ -17,7 +17,7 @@ func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 		"systemd sandboxing prevents the service from accessing /home/ann/etcd")
 	expect.Contains(t, s.checkReadable(config.Store{Name: "old", URL: "s3://bucket"}), "the store old uses credentials from this shell")
 	expect.NoError(t, s.checkReadable(config.Store{URL: "/homes/etcd"}))
-	expect.NoError(t, s.checkReadable(config.Store{URL: "s3://bucket", AccessKey: "configured"}))
+	expect.NoError(t, s.checkReadable(config.Store{URL: "s3://bucket", Credentials: map[string]config.Secret{"accessKey": "configured"}}))
 }
 
 func TestNoStoreIsMadeWithoutTheUserOfTheService(t *testing.T) {

@@ -65,7 +65,7 @@ func (w *world) recovers(b *hanging) {
 func (w *world) going(store string) int {
 	w.stores.mu.Lock()
 	defer w.stores.mu.Unlock()
-	k := w.stores.calls[config.Store{URL: w.dirs[store]}].Value()
+	k := w.stores.calls[keyOf(config.Store{URL: w.dirs[store]})].Value()
 	if k == nil {
 		return 0
 	}

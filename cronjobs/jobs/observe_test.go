@@ -180,7 +180,7 @@ func TestRefreshOfABucketReadsLittle(t *testing.T) {
 		t.Errorf("after a new backup: %q; %+v", proxy.Requests()[from:], s)
 	}
 
-	w.config.Stores[0].SecretKey = "wrong"
+	w.config.Stores[0].Credentials["secretKey"] = "wrong"
 	s := w.worker().Observe(t.Context()).Stores[0]
 	if s.Err == "" || s.Hint == "" {
 		t.Errorf("with a wrong key: got the error %q and the hint %q, want both", s.Err, s.Hint)

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/timer"
-	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -38,14 +38,14 @@ type Stores struct {
 	keysWait    time.Duration // defaults to the constant keysWait; overridden in tests
 
 	mu      sync.Mutex
-	users   map[config.Store]int // number of workers that use each store
-	buckets map[config.Store]*watchedStore
-	stale   map[config.Store]bool                       // buckets to be opened again
-	opening map[config.Store]*timer.Call[*watchedStore] // open calls in progress, shared by concurrent callers
+	users   map[storeKey]int // number of workers that use each store
+	buckets map[storeKey]*watchedStore
+	stale   map[storeKey]bool                       // buckets to be opened again
+	opening map[storeKey]*timer.Call[*watchedStore] // open calls in progress, shared by concurrent callers
 
 	// calls holds the call tracker of each store. The pointers are weak, so this map alone keeps no tracker alive. A
 	// call in progress does keep its tracker alive, even after the last worker has closed.
-	calls map[config.Store]weak.Pointer[callTracker]
+	calls map[storeKey]weak.Pointer[callTracker]
 
 	// files tracks reads of key files and other local files. The map key is the cluster name plus a description of the files.
 	files map[string]*callTracker
@@ -58,11 +58,11 @@ func NewStores() *Stores {
 		grace:       hangGrace,
 		idleTimeout: idleTimeoutFor,
 		keysWait:    keysWait,
-		users:       make(map[config.Store]int),
-		buckets:     make(map[config.Store]*watchedStore),
-		stale:       make(map[config.Store]bool),
-		opening:     make(map[config.Store]*timer.Call[*watchedStore]),
-		calls:       make(map[config.Store]weak.Pointer[callTracker]),
+		users:       make(map[storeKey]int),
+		buckets:     make(map[storeKey]*watchedStore),
+		stale:       make(map[storeKey]bool),
+		opening:     make(map[storeKey]*timer.Call[*watchedStore]),
+		calls:       make(map[storeKey]weak.Pointer[callTracker]),
 		files:       make(map[string]*callTracker),
 	}
 
@@ -88,11 +88,11 @@ func idleTimeoutFor(c config.Store) time.Duration {
 
 func isBucket(c config.Store) bool { return !c.IsDirectory() }
 
-// storeKey returns c without its name and retention rules, so that a store configured under two names has one map key.
-func storeKey(c config.Store) config.Store {
-	c.Name = ""
-	c.Keep = retention.Policy{}
-	return c
+// storeKey identifies a store by its URL and credentials, so that a store configured under two names is opened once.
+type storeKey struct{ url, secrets string }
+
+func keyOf(c config.Store) storeKey {
+	return storeKey{url: c.URL, secrets: fmt.Sprintf("%q", c.Secrets())} // fmt sorts the keys of a map
 }
 
 // addUsers adds delta, which is 1 or -1, to the reference count of each store. It drops stores that are no longer used.
@@ -101,16 +101,16 @@ func (s *Stores) addUsers(stores []config.Store, delta int) {
 	defer s.mu.Unlock()
 
 	for _, c := range stores {
-		c = storeKey(c)
-		s.users[c] += delta
-		if s.users[c] == 0 {
-			delete(s.users, c)
-			delete(s.buckets, c)
-			delete(s.stale, c)
+		key := keyOf(c)
+		s.users[key] += delta
+		if s.users[key] == 0 {
+			delete(s.users, key)
+			delete(s.buckets, key)
+			delete(s.stale, key)
 		}
 	}
 
-	maps.DeleteFunc(s.calls, func(_ config.Store, k weak.Pointer[callTracker]) bool { return k.Value() == nil })
+	maps.DeleteFunc(s.calls, func(_ storeKey, k weak.Pointer[callTracker]) bool { return k.Value() == nil })
 }
 
 // Renew marks each bucket to be reopened on its next use, which rereads its CA and key files. If reopening fails, the
@@ -118,34 +118,33 @@ func (s *Stores) addUsers(stores []config.Store, delta int) {
 func (s *Stores) Renew() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.buckets {
-		s.stale[c] = true
+	for key := range s.buckets {
+		s.stale[key] = true
 	}
 }
 
 // open opens a store, or returns an error if the store has a hung call. A hung store is occasionally reopened in the
 // background, to detect whether it has recovered.
 func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watchedStore, error) {
-	name := c.Name
-	c = storeKey(c)
+	key := keyOf(c)
 
 	s.mu.Lock()
-	k := s.calls[c].Value()
+	k := s.calls[key].Value()
 	if k == nil {
 		k = s.newTracker(c, o)
 	}
 
-	store := s.buckets[c]
-	stale := s.stale[c]
-	opening := s.opening[c]
+	store := s.buckets[key]
+	stale := s.stale[key]
+	opening := s.opening[key]
 	since := k.hungSince()
 	isHung := !since.IsZero()
 	isUsable := store != nil && !stale && !isHung
 	needsOpen := opening == nil && !isUsable
 	if needsOpen && (!isHung || k.claimRetry()) {
 		opening = timer.Start(func() (*watchedStore, error) { return s.openNow(context.WithoutCancel(ctx), c, o, k, isHung) })
-		s.opening[c] = opening
-		delete(s.stale, c)
+		s.opening[key] = opening
+		delete(s.stale, key)
 	}
 	s.mu.Unlock()
 
@@ -159,7 +158,7 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watchedS
 	opened, err := await(ctx, opening, 0)
 	if err != nil && store != nil {
 		o.Log.Warn("cannot reopen a store, so etcdha keeps using the CA certificates and credentials that it read earlier",
-			"store", name, "error", err)
+			"store", c.Name, "error", err)
 		return store, nil
 	}
 	return opened, err
@@ -167,7 +166,7 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watchedS
 
 func (s *Stores) newTracker(c config.Store, o Options) *callTracker {
 	k := &callTracker{now: o.Now, log: o.Log, grace: s.grace, idleTimeout: s.idleTimeout(c), inFlight: make(map[*call]struct{})}
-	s.calls[c] = weak.Make(k)
+	s.calls[keyOf(c)] = weak.Make(k)
 	return k
 }
 
@@ -196,7 +195,8 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	delete(s.opening, c)
+	key := keyOf(c)
+	delete(s.opening, key)
 	if err != nil {
 		return nil, err
 	}
@@ -205,8 +205,8 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 		k = s.newTracker(c, o)
 	}
 	opened := &watchedStore{Store: store, calls: k}
-	if isBucket(c) && s.users[c] > 0 {
-		s.buckets[c] = opened
+	if isBucket(c) && s.users[key] > 0 {
+		s.buckets[key] = opened
 	}
 	return opened, nil
 }

@@ -58,7 +58,8 @@ func TestUnusedStoresAreDropped(t *testing.T) {
 	for i := range 1000 {
 		renamed := shared
 		renamed.Name = "other-name"
-		worker, open := w.of("changing", renamed, config.Store{Name: "own", URL: "s3://own", SecretKey: config.Secret(fmt.Sprint("key ", i))})
+		credentials := map[string]config.Secret{"secretKey": config.Secret(fmt.Sprint("key ", i))}
+		worker, open := w.of("changing", renamed, config.Store{Name: "own", URL: "s3://own", Credentials: credentials})
 		if open[0] != op[0] {
 			t.Fatalf("reload %d: the bucket is not shared", i)
 		}

@@ -76,8 +76,8 @@ type Options struct {
 	// mount the volume.
 	Claim, NFS string
 
-	// Tolerations is a comma-separated list of additional taints that the pods tolerate. Each has the form KEY[=VALUE][:EFFECT].
-	Tolerations string
+	// Tolerations lists the additional taints that the pods tolerate. Each has the form KEY[=VALUE][:EFFECT].
+	Tolerations []string
 
 	// OpenShift lets OpenShift assign the user and group IDs of non-root pods.
 	OpenShift bool

@@ -41,7 +41,7 @@ func cronJobOf(t *testing.T, config string, o manifest.Options) (cronJob, pod an
 }
 
 func TestCronJobRunsOnTheServersOfRKE2(t *testing.T) {
-	_, pod, _ := cronJobOf(t, rke2Config, manifest.Options{Tolerations: "dedicated=etcd:NoSchedule,example.com/team"})
+	_, pod, _ := cronJobOf(t, rke2Config, manifest.Options{Tolerations: []string{"dedicated=etcd:NoSchedule", "example.com/team"}})
 
 	var got []string
 	for _, toleration := range at(pod, "tolerations").([]any) {
@@ -68,9 +68,9 @@ func TestCronJobRunsOnTheServersOfRKE2(t *testing.T) {
 func TestInvalidOptionsOfJobs(t *testing.T) {
 	file, text := written(t, externalConfig)
 	for name, o := range map[string]manifest.Options{
-		"no key":         {Tolerations: ":NoSchedule"},
-		"unknown effect": {Tolerations: "dedicated:noschedule"},
-		"two taints":     {Tolerations: "a=b c=d"},
+		"no key":         {Tolerations: []string{":NoSchedule"}},
+		"unknown effect": {Tolerations: []string{"dedicated:noschedule"}},
+		"two taints":     {Tolerations: []string{"a=b c=d"}},
 		"negative time":  {TTLSecondsAfterFinished: new(-1)},
 	} {
 		o.Image = image

@@ -14,12 +14,8 @@ var taintEffects = []string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}
 
 // tolerations converts o.Tolerations to the chart's "tolerations" value.
 func (o Options) tolerations() ([]any, error) {
-	if o.Tolerations == "" {
-		return nil, nil
-	}
-
 	var all []any
-	for taint := range strings.SplitSeq(o.Tolerations, ",") {
+	for _, taint := range o.Tolerations {
 		toleration, err := tolerationOf(taint)
 		if err != nil {
 			return nil, err

@@ -91,8 +91,8 @@ func (s shape) lastValue(i int) []byte {
 	return value(0, i, s.valueSize)
 }
 
-// kinds are objects of which large clusters have many.
-var kinds = []struct{ kind, resource string }{
+// commonKinds are objects of which large clusters have many.
+var commonKinds = []struct{ kind, resource string }{
 	{"Pod", "pods"},
 	{"Event", "events"},
 	{"ReplicaSet", "replicasets"},
@@ -103,7 +103,8 @@ var kinds = []struct{ kind, resource string }{
 
 // key returns the key under which Kubernetes would store object i.
 func key(group string, i int) []byte {
-	return fmt.Appendf(nil, "/registry/%s%s/team-%03d/web-%08x-%07d", group, kinds[i%len(kinds)].resource, i%500, uint32(i)*2654435761, i)
+	resource := commonKinds[i%len(commonKinds)].resource
+	return fmt.Appendf(nil, "/registry/%s%s/team-%03d/web-%08x-%07d", group, resource, i%500, uint32(i)*2654435761, i)
 }
 
 // phrases repeat from object to object. The text between them does not.
@@ -123,7 +124,7 @@ var phrases = []string{
 func value(generation uint64, i, size int) []byte {
 	random := rand.New(rand.NewPCG(generation, uint64(i))) //nolint:gosec // data, not a secret
 	v := make([]byte, 0, size+128)
-	v = append(v, "k8s\x00\n\x0b\n\x02v1\x12\x05"+kinds[i%len(kinds)].kind...)
+	v = append(v, "k8s\x00\n\x0b\n\x02v1\x12\x05"+commonKinds[i%len(commonKinds)].kind...)
 	for len(v) < size {
 		v = append(v, phrases[random.IntN(len(phrases))]...)
 		v = fmt.Appendf(v, "%016x%016x", random.Uint64(), random.Uint64())

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"cmp"
 	"net/url"
 	"strings"
 
@@ -54,8 +53,8 @@ AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance role.`,
 	},
 	Opener: func(o storage.OpenOptions) storage.Opener {
 		return Opener{
-			Now: o.Now, Log: o.Log, Random: o.Random, AccessKey: cmp.Or(o.Secrets[accessKey], o.AccessKey),
-			SecretKey: cmp.Or(o.Secrets[secretKey], o.SecretKey), SessionToken: cmp.Or(o.Secrets[sessionToken], o.SessionToken),
+			Now: o.Now, Log: o.Log, Random: o.Random,
+			AccessKey: o.Secrets[accessKey], SecretKey: o.Secrets[secretKey], SessionToken: o.Secrets[sessionToken],
 		}.Open
 	},
 }

@@ -276,7 +276,7 @@ type renderer func(*config.File, []byte, manifest.Options) (*manifest.Manifest, 
 func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) (input, error), render renderer) error {
 	var err error
 	o.objects.Kind = manifest.Kind(o.kind)
-	o.objects.Tolerations = strings.Join(o.tolerations.Value(), ",")
+	o.objects.Tolerations = o.tolerations.Value()
 	o.objects.FoundFiles = foundFiles()
 	o.objects.DBSize, err = parseSize("db-size", o.dbSize)
 	if err != nil {
