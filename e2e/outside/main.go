@@ -1,144 +1,111 @@
-// Backup shows how a program uses etcdha: it shows the members of a cluster, takes a backup, lists the backups of the
-// store, and restores the new one.
+// Backup shows how a program uses etcdha. It uses every name of docs/go.md.
 //
-//	backup ENDPOINT STORE DATA-DIR
+//	backup [FLAGS] save
+//	backup [FLAGS] list
+//	backup [FLAGS] rehearse ID ETCD-PROGRAM
+//	backup [FLAGS] restore ID DATA-DIR
+//	backup [FLAGS] members
+//	backup [FLAGS] add NAME PEER-URL
+//	backup [FLAGS] remove NAME
 package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
-	"io"
-	"log/slog"
 	"os"
+	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/storage"
-	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+var (
+	endpoints = flag.String("endpoints", "http://localhost:2379", "client URLs of etcd, separated by commas")
+	caCert    = flag.String("cacert", "", "file with etcd's CA certificates")
+	cert      = flag.String("cert", "", "file with the client certificate")
+	key       = flag.String("key", "", "file with the client key")
+	user      = flag.String("user", "", "user of etcd; the password is in $ETCD_PASSWORD")
+
+	storeURL     = flag.String("store", "backups", "directory, or URL of a bucket")
+	recipient    = flag.String("recipient", "", "public key that encrypts a backup")
+	identityFile = flag.String("identity", "", "file with the private key that decrypts a backup")
+	allowsPlain  = flag.Bool("plain", false, "allow an unencrypted backup in a bucket")
+	keepRevision = flag.Bool("keep-revision", false, "do not raise the revision in a restore")
 )
 
 func main() {
-	err := run(context.Background(), os.Stdout, os.Args[1:])
-	switch {
-	case err == nil:
+	flag.Parse()
+	err := run(context.Background(), flag.Args())
+	if err == nil {
 		return
-	case errors.Is(err, snapshot.ErrUnsafe):
-		fmt.Fprintln(os.Stderr, "refused:", err)
-	default:
-		fmt.Fprintln(os.Stderr, "failed:", err)
 	}
+
+	fmt.Fprintf(os.Stderr, "%s: %v\n", kindOf(err), err)
 	if hint := snapshot.Hint(err); hint != "" {
 		fmt.Fprintln(os.Stderr, "hint:", hint)
 	}
 	os.Exit(1) //nolint:forbidigo // this is main
 }
 
-func run(ctx context.Context, out io.Writer, args []string) error {
-	if len(args) != 3 {
-		return errors.New("usage: backup ENDPOINT STORE DATA-DIR")
-	}
-	endpoint, storeURL, dataDir := args[0], args[1], args[2]
+func run(ctx context.Context, args []string) error {
+	is := func(command string, operands int) bool { return len(args) == 1+operands && args[0] == command }
 
-	config := snapshot.EtcdConfig{Endpoints: []string{endpoint}, CommandTimeout: 30 * time.Second}
-	if err := showMembers(ctx, out, config); err != nil {
-		return err
+	switch {
+	case is("save", 0):
+		return save(ctx)
+	case is("list", 0):
+		return list(ctx)
+	case is("rehearse", 2):
+		return rehearse(ctx, args[1], args[2])
+	case is("restore", 2):
+		return restoreTo(ctx, args[1], args[2])
+	case is("members", 0):
+		return showMembers(ctx)
+	case is("add", 2):
+		const promote = true // wait until the new etcd has started and caught up, and make it a voter
+		return change(ctx, membership.Add(args[1], []string{args[2]}, promote))
+	case is("remove", 1):
+		return change(ctx, membership.Remove(args[1]))
 	}
-
-	const create = true // a directory that does not exist yet
-	store, err := kinds.Open(ctx, storeURL, create, storage.OpenOptions{Now: time.Now, Random: rand.Reader})
-	if err != nil {
-		return err
-	}
-	catalog := &snapshot.Catalog{Store: store, Cluster: "default"}
-
-	backup, err := save(ctx, config, catalog)
-	if err != nil {
-		return err
-	}
-	if err := list(ctx, out, catalog); err != nil {
-		return err
-	}
-	return restoreTo(ctx, out, catalog, backup, dataDir)
+	return fmt.Errorf("unknown command %q", strings.Join(args, " "))
 }
 
-// showMembers prints the health of each member.
-func showMembers(ctx context.Context, out io.Writer, config membership.EtcdConfig) error {
-	client := membership.Connect(config, time.Now)
-	defer client.Close()
-	seen, err := membership.Observe(ctx, client, membership.ObserveOptions{Endpoints: config.Endpoints, Now: time.Now})
-	if err != nil {
-		return err
+// etcdConfig returns the connection to etcd that the flags describe.
+func etcdConfig() snapshot.EtcdConfig {
+	return snapshot.EtcdConfig{
+		Endpoints:      strings.Split(*endpoints, ","),
+		CommandTimeout: 30 * time.Second,
+		CACert:         *caCert,
+		Cert:           *cert,
+		Key:            *key,
+		User:           *user,
+		Password:       os.Getenv("ETCD_PASSWORD"),
 	}
-	for _, m := range seen.Listed() {
-		fmt.Fprintf(out, "member %s: %s\n", m.Label(), seen.Health(m))
-	}
-	return nil
 }
 
-// save takes a snapshot, verifies it, and stores it.
-func save(ctx context.Context, config snapshot.EtcdConfig, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
-	cluster, err := snapshot.Connect(ctx, config, slog.Default())
-	if err != nil {
-		return nil, err
+// kindOf names the kind of an error.
+func kindOf(err error) string {
+	switch {
+	case errors.Is(err, seal.ErrNoIdentity):
+		return "no key"
+	case errors.Is(err, snapshot.ErrUsage):
+		return "usage"
+	case errors.Is(err, snapshot.ErrVerification):
+		return "damaged"
+	case errors.Is(err, snapshot.ErrUnsafe):
+		return "refused"
+	case errors.Is(err, storage.ErrUnavailable):
+		return "store unavailable"
+	case errors.Is(err, snapshot.ErrStalled):
+		return "stalled"
+	case errors.Is(err, jobs.ErrFindings):
+		return "findings"
 	}
-	defer cluster.Close()
-
-	const emergency = false // only a member that has all acknowledged writes
-	member, err := cluster.Choose(ctx, emergency)
-	if err != nil {
-		return nil, err
-	}
-
-	saved, err := snapshot.Save(ctx, snapshot.SaveOptions{
-		Member:   member,
-		Catalogs: []*snapshot.Catalog{catalog},
-		Now:      time.Now,
-		Random:   rand.Reader,
-		Log:      slog.Default(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	return saved.Stores[0].Backup, nil
-}
-
-// list prints the backups, oldest first.
-func list(ctx context.Context, out io.Writer, catalog *snapshot.Catalog) error {
-	backups, problems, err := catalog.List(ctx)
-	if err != nil {
-		return err
-	}
-	for _, b := range backups {
-		fmt.Fprintf(out, "backup %s at revision %d\n", b.ID, b.Revision)
-	}
-	for _, p := range problems {
-		fmt.Fprintf(out, "backup %s cannot be read: %v\n", p.ID, p.Err)
-	}
-	return nil
-}
-
-// restoreTo builds the data directory of a new cluster with one member.
-func restoreTo(ctx context.Context, out io.Writer, catalog *snapshot.Catalog, backup *snapshot.Backup, dataDir string) error {
-	const peerURL = "http://localhost:2380"
-	input := restore.Input{
-		Size:     backup.DB.Size + dbfile.DigestSize, // a snapshot is the db and its SHA-256
-		Revision: backup.Revision,
-		Write:    func(ctx context.Context, w io.Writer) error { return catalog.Fetch(ctx, backup, w) },
-	}
-	result, err := restore.Restore(ctx, input, restore.Options{
-		Name:           "default",
-		DataDir:        dataDir,
-		InitialCluster: "default=" + peerURL,
-		PeerURLs:       []string{peerURL},
-	})
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "restored revision %d\n", result.Report.Revision) // the new cluster starts far above it, at result.Revision
-	return nil
+	return "failed"
 }

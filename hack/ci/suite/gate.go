@@ -32,6 +32,7 @@ var gateLong = []string{
 	"TestHostScripts_long",
 	"TestWhatWasCapturedBefore_long",
 	"TestProgramOfAnotherModule_long",
+	"TestProgramOfAnotherModuleChangesMembers_long",
 	"TestRecoverByHand_long",
 	"TestKilledSave_long",
 	"TestKilledPrune_long",
