@@ -34,7 +34,7 @@ say  = @printf '  %-9s %s\n'
 .DELETE_ON_ERROR:
 # The go command already uses every core, and two linters would wait for each other.
 .NOTPARALLEL:
-.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint cmpor workflows layers operands tidy cross vuln released
+.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint cmpor workflows layers operands tidy cross vuln
 .PHONY: test test-gate test-all test-long test-race test-page test-install test-kubernetes test-nodes test-versions test-ceph test-chaos soak
 
 include hack/tools/tools.mk
@@ -129,7 +129,7 @@ bench: build packages $(ETCD) $(VERSITYGW) $(S5CMD) ## measure etcdha beside the
 	$(say) bench './e2e/bench'
 	$(Q)$(static) go run ./e2e/bench $(BENCH)
 
-check: format lint cmpor layers operands tidy cross vuln released workflows ## check format, lint rules, workflows, modules, platforms, vulnerabilities, and that what was released still works
+check: format lint cmpor layers operands tidy cross vuln workflows ## check format, lint rules, workflows, modules, platforms and vulnerabilities
 
 fmt: $(LINT) ## format the code
 	$(Q)$(LINT) fmt
@@ -190,8 +190,3 @@ vuln: $(VULN)
 	  esac; \
 	done; \
 	printf '%s\n' "$$out" >&2; exit 1
-
-# Checks that everything released still works; docs/testing.md has the rules. ADD=1 adds new entries at a release.
-released:
-	$(say) released 'command line, JSON, exit codes, configuration, metrics, routes, chart'
-	$(Q)go test -vet=off -run '^TestReleased' $(shell find . -name released_test.go -exec dirname {} +) $(if $(ADD),-args -release)

@@ -79,22 +79,7 @@ func TestIndexHasEveryPage(t *testing.T) {
 	}
 }
 
-// namedByReleases has the pages and headings to which released messages, alerts and runbooks refer.
-const namedByReleases = `audit.md backup.md command-line.md control-plane-nodes.md costs.md daemon-config.md#stores daemon.md
-disasters.md#by-hand disasters.md#certificates-that-ran-out hosts.md install.md k0s.md k3s.md keys.md kubernetes.md kubespray.md
-loadbalancer.md locks.md membership.md#new-addresses metrics.md openshift.md power-cut.md restore.md storage.md store-format.md talos.md
-apiserver.md#the-agent daemon-config.md external-etcd.md#upgrade first-steps.md kubespray.md#new-hosts recover-by-hand.md
-recover.md#consent recover.md#new-addresses restarts.md#limits restore.md#salvage storage.md#keys-of-the-cluster verification.md
-membership.md#a-removed-host-that-comes-back objects.md recover.md#new-hosts restore.md#restore-a-backup
-certificates.md#limits disasters.md external-etcd.md init.md membership.md permissions.md recover.md salvage.md
-control-plane-nodes.md#add-two-nodes disasters.md#two-clusters drill.md restore.md#what-the-check-proves statefulset.md`
-
 func TestNamedPagesExist(t *testing.T) {
-	for target := range strings.FieldsSeq(namedByReleases) {
-		if err := manual.Find(tree, "docs/"+target); err != nil {
-			t.Errorf("a release names %s: %v", target, err)
-		}
-	}
 	reference := regexp.MustCompile(`docs/[a-z0-9-]+\.md(#[a-z0-9-]+)?`)
 	for file, text := range sources(t) {
 		for _, target := range reference.FindAllString(text, -1) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -16,7 +16,7 @@ func TestReleasedExitCodes(t *testing.T) {
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
 	failed := errors.New("failed")
-	released.Check(t, "testdata/released-exit-codes.txt", []string{
+	golden.Check(t, "testdata/released-exit-codes.txt", []string{
 		fmt.Sprint("done ", exitCode(t.Context(), nil)),
 		fmt.Sprint("failed ", exitCode(t.Context(), failed)),
 		fmt.Sprint("usage ", exitCode(t.Context(), fail.As(fail.ErrUsage, failed))),

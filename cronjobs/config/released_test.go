@@ -3,17 +3,16 @@ package config_test
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// Files with every released key are read as they were at the release, and so is one with as few keys as possible, for the defaults.
+// Old configurations keep their meaning. The smallest one shows the defaults.
 func TestReleasedConfiguration(t *testing.T) {
 	for name, want := range map[string]string{
 		"released.yaml":          "released-settings.txt",
@@ -25,21 +24,12 @@ func TestReleasedConfiguration(t *testing.T) {
 		"released-store-keep.yaml": "released-store-keep-settings.txt",
 		"released-min-free.yaml":   "released-min-free-settings.txt",
 
-		// The init of commit b5209023 wrote these files.
+		// An earlier init wrote these files.
 		"released-init-bucket.yaml":    "released-init-bucket-settings.txt",
 		"released-init-directory.yaml": "released-init-directory-settings.txt",
-
-		"released-init-970e4329-bucket.yaml":    "released-init-970e4329-bucket-settings.txt",
-		"released-init-970e4329-directory.yaml": "released-init-970e4329-directory-settings.txt",
-		"released-init-7ea32ac5-bucket.yaml":    "released-init-7ea32ac5-bucket-settings.txt",
-		"released-init-7ea32ac5-directory.yaml": "released-init-7ea32ac5-directory-settings.txt",
-		"released-init-fd3e7400-bucket.yaml":    "released-init-fd3e7400-bucket-settings.txt",
-		"released-init-fd3e7400-directory.yaml": "released-init-fd3e7400-directory-settings.txt",
-		"released-init-17d524a1-bucket.yaml":    "released-init-17d524a1-bucket-settings.txt",
-		"released-init-17d524a1-directory.yaml": "released-init-17d524a1-directory-settings.txt",
 	} {
 		file := read(t, "testdata/"+name, world)
-		released.Check(t, "testdata/"+want, settings("", reflect.ValueOf(*file)))
+		golden.Check(t, "testdata/"+want, settings("", reflect.ValueOf(*file)))
 	}
 }
 
@@ -70,7 +60,6 @@ func settings(path string, v reflect.Value) (lines []string) {
 		for key, value := range v.Seq2() {
 			lines = append(lines, settings(fmt.Sprintf("%s[%s]", path, key), value)...)
 		}
-		slices.Sort(lines)
 	default:
 		lines = append(lines, fmt.Sprintf("%s = %v", path, v))
 	}

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
 const schemaFile = "../../deploy/helm/etcdha/files/config.schema.json"
@@ -26,7 +27,7 @@ func TestSchema(t *testing.T) {
 	if err := encoder.Encode(config.Schema(descriptions)); err != nil {
 		t.Fatal(err)
 	}
-	if *update {
+	if *golden.Update {
 		if err := os.WriteFile(schemaFile, want.Bytes(), 0o644); err != nil { //nolint:gosec // it is a source file
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
 // Neither logs nor encoders print the secrets of a configuration.
@@ -146,7 +147,7 @@ func TestSecretKeysOfTheChart(t *testing.T) {
 ` + config.SecretKeys.String() + `
 {{- end -}}
 `
-	if *update {
+	if *golden.Update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil { //nolint:gosec // it is a source file
 			t.Fatal(err)
 		}

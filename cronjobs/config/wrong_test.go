@@ -2,7 +2,6 @@ package config_test
 
 import (
 	"errors"
-	"flag"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,9 +12,8 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
-
-var update = flag.Bool("update", false, "rewrite the expected errors in testdata/wrong")
 
 // world has the variables and files that the test configurations refer to.
 var world = config.Options{
@@ -61,13 +59,13 @@ func TestWrongFiles(t *testing.T) {
 			}
 			checkErrors(t, err)
 			answer := strings.ReplaceAll(err.Error(), "testdata/wrong/", "") + "\n"
-			golden := strings.TrimSuffix(path, ".yaml") + ".txt"
-			if *update {
-				if err := os.WriteFile(golden, []byte(answer), 0o600); err != nil {
+			goldenFile := strings.TrimSuffix(path, ".yaml") + ".txt"
+			if *golden.Update {
+				if err := os.WriteFile(goldenFile, []byte(answer), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
-			want, err := os.ReadFile(golden)
+			want, err := os.ReadFile(goldenFile)
 			if err != nil {
 				t.Fatal(err)
 			}

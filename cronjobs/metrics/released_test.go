@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// Released metrics keep their names, types and labels, because dashboards and alerts use them.
+// Dashboards and alerts rely on the names, types and labels of the metrics.
 func TestReleasedMetrics(t *testing.T) {
-	var offered []string
+	var lines []string
 	for _, f := range families {
-		offered = append(offered, fmt.Sprintf("%s %s %v", f.typeName(), f.name, f.labels))
+		lines = append(lines, fmt.Sprintf("%s %s %v", f.typeName(), f.name, f.labels))
 	}
-	released.Check(t, "testdata/released-metrics.txt", offered)
+	golden.Check(t, "testdata/released-metrics.txt", lines)
 }

@@ -3,14 +3,14 @@ package notify
 import (
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// Events have all released fields.
+// Webhooks and commands rely on the fields of an event.
 func TestReleasedEvent(t *testing.T) {
-	offered := released.Fields("event", Event{})
+	lines := golden.Fields("event", Event{})
 	for _, kind := range []Kind{Failure, Recovery, Emergency} {
-		offered = append(offered, "event.kind = "+string(kind))
+		lines = append(lines, "event.kind = "+string(kind))
 	}
-	released.Check(t, "testdata/released-event.txt", offered)
+	golden.Check(t, "testdata/released-event.txt", lines)
 }

@@ -10,10 +10,10 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// The chart has all released values with their defaults, and a template reads each of them.
+// Installations rely on the values of the chart and their defaults. A value is listed only if a template reads it.
 func TestReleasedChartValues(t *testing.T) {
 	data, err := os.ReadFile("etcdha/values.yaml")
 	if err != nil {
@@ -37,7 +37,7 @@ func TestReleasedChartValues(t *testing.T) {
 		templates.Write(text)
 	}
 
-	var offered []string
+	var lines []string
 	var list func(path string, values map[string]any)
 	list = func(path string, values map[string]any) {
 		for key, value := range values {
@@ -51,11 +51,11 @@ func TestReleasedChartValues(t *testing.T) {
 			if section, ok := value.(map[string]any); ok && len(section) > 0 {
 				list(path+key+".", section)
 			} else {
-				offered = append(offered, fmt.Sprintf("%s%s: %#v", path, key, value))
+				lines = append(lines, fmt.Sprintf("%s%s: %#v", path, key, value))
 			}
 		}
 	}
 	list("", values)
 
-	released.Check(t, "testdata/released-values.txt", offered)
+	golden.Check(t, "testdata/released-values.txt", lines)
 }

@@ -6,17 +6,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
 // The routes and metrics of etcdha apiserver follow have not changed.
 func TestReleasedFollower(t *testing.T) {
 	f := &Follower{FollowOptions: FollowOptions{Now: time.Now}, metrics: newMetrics()}
-	var offered []string
+	var lines []string
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		w := httptest.NewRecorder()
 		f.Handler().ServeHTTP(w, httptest.NewRequest("GET", path, nil))
-		offered = append(offered, fmt.Sprintf("GET %s %d", path, w.Code)) // before the first observation, it is neither alive nor ready
+		lines = append(lines, fmt.Sprintf("GET %s %d", path, w.Code)) // before the first observation, it is neither alive nor ready
 	}
 
 	families, err := f.metrics.registry.Gather()
@@ -28,8 +28,8 @@ func TestReleasedFollower(t *testing.T) {
 		for _, label := range family.GetMetric()[0].GetLabel() {
 			line += " " + label.GetName()
 		}
-		offered = append(offered, line)
+		lines = append(lines, line)
 	}
 
-	released.Check(t, "testdata/released-follower.txt", offered)
+	golden.Check(t, "testdata/released-follower.txt", lines)
 }

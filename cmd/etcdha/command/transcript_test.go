@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
@@ -27,8 +27,6 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
-
-var update = flag.Bool("update", false, "rewrite the transcripts; read the difference before you commit it")
 
 // TestTranscripts runs the stories in testdata/member. Each has a cluster in memory, the commands of an operator,
 // events, and the output. A line begins with
@@ -59,7 +57,7 @@ func TestTranscripts(t *testing.T) {
 				t.Fatal(err)
 			}
 			told := newTeller(t).tell(string(written))
-			if *update {
+			if *golden.Update {
 				if err := os.WriteFile(story, []byte(told), 0o644); err != nil {
 					t.Fatal(err)
 				}

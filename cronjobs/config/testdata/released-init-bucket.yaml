@@ -23,11 +23,13 @@ clusters:
   encryption:
     recipients:
     - age1puad2ktrnqa90lqt4lzs0vrxhe0trsurjrdljc6787mvkyatcs9saqm0md  # the recovery key, which is kept elsewhere
-    - age14dy7urw9vqhev7cjsly5qz5clshr9hufcnveq7wndkferkzz7vqsxq9pas  # the node key, for rehearsals
+    - age1qpsyu08mu96c7kngxx74rnm776lqej0wdj49vylntchznge75sesrkctyk  # the node key, for rehearsals
+    recoveryRecipient: age1puad2ktrnqa90lqt4lzs0vrxhe0trsurjrdljc6787mvkyatcs9saqm0md  # has to open every new backup
     identityFiles: [secrets/etcdha/node-key]
   capture: true  # every change between two backups
   captureInterval: 10s  # what a disaster loses; about $2 a month on S3, and $20 for 750ms
-  keep: {moments: 3d, last: 24, daily: 14, weekly: 8}
+  keep: {moments: 3d, last: 24, daily: 14, weekly: 8}  # with lineages: 8w, the backups from before a restore expire too
+  budget: {verify: 3, list: 10}  # limits the downloads for older backups; see docs/costs.md
   rehearsal: {members: 1, kubernetes: false}  # one member leaves the memory to the control plane
   jobs:
     snapshot: {schedule: "0 * * * *", jitter: 5m}

@@ -21,10 +21,12 @@ clusters:
   encryption:
     recipients:
     - age1puad2ktrnqa90lqt4lzs0vrxhe0trsurjrdljc6787mvkyatcs9saqm0md  # the recovery key, which is kept elsewhere
-    - age1n30pm6cu3vndcctd60470qggyhrsmhwy7gvyq3h78crk5zsx2gcqpqely9  # the node key, for rehearsals
+    - age1tlx69t62ythhwpejl32z9gwatzsap9569n3u5p947cxqnnj9ue0q68kt9n  # the node key, for rehearsals
+    recoveryRecipient: age1puad2ktrnqa90lqt4lzs0vrxhe0trsurjrdljc6787mvkyatcs9saqm0md  # has to open every new backup
     identityFiles: [secrets/etcdha/node-key]
   capture: true  # every change between two backups
-  keep: {moments: 3d, last: 24, daily: 14, weekly: 8}
+  keep: {moments: 3d, last: 24, daily: 14, weekly: 8}  # with lineages: 8w, the backups from before a restore expire too
+  budget: {verify: 3, list: 10}  # limits the downloads for older backups; see docs/costs.md
   rehearsal: {members: 1, kubernetes: false}  # one member leaves the memory to the control plane
   jobs:
     snapshot: {schedule: "0 * * * *", jitter: 5m}

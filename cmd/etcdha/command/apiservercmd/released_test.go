@@ -4,13 +4,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// The output of -w json still has all released fields.
+// Scripts rely on the fields of -w json.
 func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("apiserver rewire", rewired{}),
-		released.Fields("apiserver show", shownFile{}),
+	golden.Check(t, "testdata/released-json.txt", slices.Concat(
+		golden.Fields("apiserver rewire", rewired{}),
+		golden.Fields("apiserver show", shownFile{}),
 	))
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,10 +14,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
-
-var update = flag.Bool("update", false, "rewrite the expected output; read the difference before you commit it")
 
 // A report in all forms. Markup and control characters in names are escaped.
 func TestAuditForms(t *testing.T) {
@@ -66,7 +64,7 @@ func TestAuditForms(t *testing.T) {
 			t.Fatal(err)
 		}
 		file := filepath.Join("testdata", "audit", string(form)+".txt")
-		if *update {
+		if *golden.Update {
 			if err := os.WriteFile(file, out.Bytes(), 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/audit"
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// The output of -w json still has all released fields.
+// Scripts rely on the fields of -w json.
 func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("audit", auditJSON{}),
-		released.Fields("loadbalancer check", checkedFront{}),
-		released.Fields("topology", audit.Topology{}),
+	golden.Check(t, "testdata/released-json.txt", slices.Concat(
+		golden.Fields("audit", auditJSON{}),
+		golden.Fields("loadbalancer check", checkedFront{}),
+		golden.Fields("topology", audit.Topology{}),
 	))
 }

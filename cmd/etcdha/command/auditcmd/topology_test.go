@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -47,7 +48,7 @@ func TestTopologyOnATerminal(t *testing.T) {
 			}
 		}
 		want := filepath.Join("testdata", "topology", strings.TrimSuffix(filepath.Base(file), ".json")+".txt")
-		if *update {
+		if *golden.Update {
 			if err := os.WriteFile(want, out.Bytes(), 0o644); err != nil {
 				t.Fatal(err)
 			}

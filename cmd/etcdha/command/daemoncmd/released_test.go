@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// The output of -w json still has all released fields.
+// Scripts rely on the fields of -w json.
 func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("daemon check", checkedFile{}),
-		released.Fields("status", []verdictJSON{}),
-		released.Fields("daemon --once", onceResult{}),
+	golden.Check(t, "testdata/released-json.txt", slices.Concat(
+		golden.Fields("daemon check", checkedFile{}),
+		golden.Fields("status", []verdictJSON{}),
+		golden.Fields("daemon --once", onceResult{}),
 	))
 }

@@ -2,7 +2,6 @@ package daemoncmd
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/unfinished"
@@ -24,8 +24,6 @@ import (
 	"github.com/etcdha/etcdha/status/observed"
 	"github.com/etcdha/etcdha/status/statustest"
 )
-
-var update = flag.Bool("update", false, "rewrite the expected output; read the difference before you commit it")
 
 // A scene is what etcdha status observes. Its members are simulated, and their findings come from the real code.
 type scene struct {
@@ -162,7 +160,7 @@ func TestStatusScreens(t *testing.T) {
 			}
 
 			file := filepath.Join("testdata/status", name+".txt")
-			if *update {
+			if *golden.Update {
 				expect.NoError(t, os.WriteFile(file, []byte(out.String()), 0o600))
 			}
 			want, err := os.ReadFile(file)

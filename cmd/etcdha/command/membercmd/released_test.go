@@ -4,21 +4,21 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/membership"
 )
 
-// The output of -w json still has all released fields.
+// Scripts rely on the fields of -w json.
 func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("alarm", etcdctlAlarms{}),
-		released.Fields("endpoint hashkv", []endpointHashJSON{}),
-		released.Fields("endpoint health", []endpointHealthJSON{}),
-		released.Fields("endpoint status", []endpointStatusJSON{}),
-		released.Fields("member", etcdctlMembers{}),
-		released.Fields("member --dry-run", stepsJSON{}),
-		released.Fields("member --on-step", membership.Event{}),
-		released.Fields("member status", memberStatusJSON{}),
-		released.Fields("member what-if", []simulatedStateJSON{}),
+	golden.Check(t, "testdata/released-json.txt", slices.Concat(
+		golden.Fields("alarm", etcdctlAlarms{}),
+		golden.Fields("endpoint hashkv", []endpointHashJSON{}),
+		golden.Fields("endpoint health", []endpointHealthJSON{}),
+		golden.Fields("endpoint status", []endpointStatusJSON{}),
+		golden.Fields("member", etcdctlMembers{}),
+		golden.Fields("member --dry-run", stepsJSON{}),
+		golden.Fields("member --on-step", membership.Event{}),
+		golden.Fields("member status", memberStatusJSON{}),
+		golden.Fields("member what-if", []simulatedStateJSON{}),
 	))
 }

@@ -3,10 +3,10 @@ package recovercmd
 import (
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// The output of -w json still has all released fields.
+// Scripts rely on the fields of -w json.
 func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", released.Fields("recover", result{}))
+	golden.Check(t, "testdata/released-json.txt", golden.Fields("recover", result{}))
 }

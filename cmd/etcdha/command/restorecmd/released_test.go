@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/internal/testing/golden"
 )
 
-// The output of -w json still has all released fields.
+// Scripts rely on the fields of -w json.
 func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("restore salvage", salvageOutput{}),
-		released.Fields("restore", restoreResult{}),
-		released.Fields("restore check", checkResult{}),
+	golden.Check(t, "testdata/released-json.txt", slices.Concat(
+		golden.Fields("restore salvage", salvageOutput{}),
+		golden.Fields("restore", restoreResult{}),
+		golden.Fields("restore check", checkResult{}),
 	))
 }
