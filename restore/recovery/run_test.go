@@ -198,7 +198,7 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if v.Services().AreComplete() {
+	if len(v.Services().Missing) == 0 {
 		t.Error("the missing service is not reported")
 	}
 	if got := fmt.Sprintln(v.Diagnosis(), v.Loss()); got != "The cluster serves, with 2 voters. "+

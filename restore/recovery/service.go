@@ -50,9 +50,6 @@ type Services struct {
 	Running, Stopped, Missing []*Host
 }
 
-// AreComplete reports whether no service is known to be stopped or missing.
-func (s Services) AreComplete() bool { return len(s.Stopped)+len(s.Missing) == 0 }
-
 // Services returns the state of the etcdha daemon on the hosts that run a voter or a kube-apiserver. Call it only when the
 // recovery has no step left.
 //
