@@ -101,7 +101,8 @@ func TestUnsignedBackupIsNotCopied(t *testing.T) {
 		if c.from.objects[c.key("manifest.sig")] = signature; signature == nil {
 			delete(c.from.objects, c.key("manifest.sig"))
 		}
-		if _, err := c.catalog(c.from).Copy(t.Context(), c.backup, c.to, snapshot.CopyOptions{}); !errors.Is(err, fail.ErrVerification) || len(c.to.objects) != 0 {
+		_, err := c.catalog(c.from).Copy(t.Context(), c.backup, c.to, snapshot.CopyOptions{})
+		if !errors.Is(err, fail.ErrVerification) || len(c.to.objects) != 0 {
 			t.Errorf("%s: error %v, the target has %q", name, err, c.to.keys())
 		}
 		if _, err := c.copy(t, c.to); err != nil {

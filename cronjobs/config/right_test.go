@@ -189,7 +189,8 @@ func TestScalarsAndVariablesAreReadAsText(t *testing.T) {
 	store := file.Clusters[0].Stores[0]
 	expect.Equal(t, "store name", store.Name, "1.10")
 	expect.Equal(t, "store URL", store.URL, "s3://backups/etcd")
-	expect.Equal(t, "credentials", store.Secrets(), map[string]string{"accessKey": "AKIA", "secretKey": "hunter2", "sessionToken": "hunter2"})
+	expect.Equal(t, "credentials", store.Secrets(),
+		map[string]string{"accessKey": "AKIA", "secretKey": "hunter2", "sessionToken": "hunter2"})
 
 	a, b := file.Clusters[0], file.Clusters[1]
 	expect.Equal(t, "first cluster: name", a.Name, "1.10")

@@ -41,7 +41,10 @@ func newBucketWorld(t *testing.T, settings ...string) *bucketWorld {
 	w.config.Encryption.AllowsPlain = true
 	w.config.Stores = []config.Store{{
 		Name: "s3", URL: w.proxy.URL("backups", "etcd", settings...).String(),
-		Credentials: map[string]config.Secret{"accessKey": config.Secret(w.server.AccessKey), "secretKey": config.Secret(w.server.SecretKey)},
+		Credentials: map[string]config.Secret{
+			"accessKey": config.Secret(w.server.AccessKey),
+			"secretKey": config.Secret(w.server.SecretKey),
+		},
 	}}
 	return w
 }
