@@ -40,7 +40,6 @@ func TestFromTheLastRelease(t *testing.T) {
 	cp1.must(currentProgram + " daemon check")
 	cp1.upgradeEtcdha()
 	cp2.upgradeEtcdha()
-	atOnce("etcdha member guard --yes", members...)
 	cp1.must("etcdha snapshot save; etcdha restore runbook >runbook.md")
 	cp1.must("etcdha snapshot verify " + old)
 	cp2.eventually("etcdha status")
