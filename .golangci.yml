@@ -1,5 +1,5 @@
 # Lint rules. `make check` runs them, `make fmt` applies the formatters.
-# hack/layers/layers.md has the rules for imports, hack/operands the limit for conditions, and hack/cmpor the rule for cmp.Or.
+# hack/layers/layers.md has the rules for imports, hack/operands the limit for conditions, and hack/calls those for cmp.Or and hints.
 version: "2"
 
 linters:
@@ -58,10 +58,10 @@ linters:
         path: ^(cmd|e2e|hack|internal/testing|storage/storagetest)/|_test\.go$
         text: the clock comes in with the options
       - linters: [forbidigo]
-        path: ^(cmd/|e2e/bench/|e2e/lab/up/)
+        path: ^(cmd/|e2e/bench/|e2e/lab/up/|e2e/outside/)
         text: results are written by cmd
       - linters: [forbidigo]
-        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/cmpor)/main\.go$
+        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/calls)/main\.go$
         text: main alone knows exit codes
       # A deferred Close is for the ways out that gave up, or for what was only read: what was written is
       # synced or closed before, with its error checked.

@@ -34,7 +34,7 @@ say  = @printf '  %-9s %s\n'
 .DELETE_ON_ERROR:
 # The go command already uses every core, and two linters would wait for each other.
 .NOTPARALLEL:
-.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint cmpor workflows layers operands tidy cross vuln
+.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint calls workflows layers operands tidy cross vuln
 .PHONY: test test-gate test-all test-long test-race test-page test-install test-kubernetes test-nodes test-versions test-ceph test-chaos soak
 
 include hack/tools/tools.mk
@@ -129,7 +129,7 @@ bench: build packages $(ETCD) $(VERSITYGW) $(S5CMD) ## measure etcdha beside the
 	$(say) bench './e2e/bench'
 	$(Q)$(static) go run ./e2e/bench $(BENCH)
 
-check: format lint cmpor layers operands tidy cross vuln workflows ## check format, lint rules, workflows, modules, platforms and vulnerabilities
+check: format lint calls layers operands tidy cross vuln workflows ## check format, lint rules, workflows, modules, platforms and vulnerabilities
 
 fmt: $(LINT) ## format the code
 	$(Q)$(LINT) fmt
@@ -147,9 +147,9 @@ lint: $(LINT)
 	done; exit $$status
 
 # It uses the packages that lint has compiled.
-cmpor:
-	$(say) lint 'cmp.Or of errors'
-	$(Q)$(hurry) go run ./hack/cmpor $(LINTED)
+calls:
+	$(say) lint 'cmp.Or of errors, and formatted hints'
+	$(Q)$(hurry) go run ./hack/calls $(LINTED)
 
 # Without shellcheck and pyflakes, so that the result does not depend on what is installed.
 workflows: $(ACTIONLINT)

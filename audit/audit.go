@@ -7,9 +7,9 @@ package audit
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -45,9 +45,12 @@ type Check struct {
 
 // Finding is a reason why a check did not pass.
 type Finding struct {
-	Verdict Verdict `json:"verdict"` // Warning or Failed
-	Text    string  `json:"text"`    // what was observed
-	Remedy  string  `json:"remedy"`  // how to fix the problem; may span several lines
+	Verdict Verdict     `json:"verdict"` // Warning or Failed
+	Text    string      `json:"text"`    // what was observed
+	Remedy  advice.Hint `json:"remedy"`  // how to fix the problem; may span several lines
+
+	// Commands repeats the commands of Remedy for the JSON output, which a rolling restart reads from another host.
+	Commands []advice.Command `json:"commands,omitempty"`
 
 	// Cause is the id of the check that reports the root cause of this finding. It is "" if no other finding explains
 	// this finding.
@@ -67,7 +70,7 @@ type Result struct {
 	Findings []Finding `json:"findings,omitempty"` // sorted with the most urgent first
 
 	// Note names the information that the check is missing, or the reason why the check was skipped.
-	Note string `json:"note,omitempty"`
+	Note advice.Hint `json:"note,omitzero"`
 }
 
 // Checks returns all checks, in the order of the documentation.
@@ -83,7 +86,7 @@ func run(o *observation, checks []Check, skip map[string]string) []Result {
 		r := Result{Check: check}
 		if reason, ok := skip[check.ID]; ok {
 			r.Verdict = Skipped
-			r.Note = reason
+			r.Note = advice.Prose(reason)
 		} else {
 			check.judge(o, &r)
 			o.adapt(&r)
@@ -101,7 +104,7 @@ func selectChecks(only []string, skip map[string]string) ([]Check, error) {
 	checks := Checks()
 	for _, id := range slices.Concat(only, sortedKeys(skip)) {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id }) {
-			return nil, fail.WithHint(fail.Usagef("unknown check %q", id), "see all checks: etcdha audit explain")
+			return nil, fail.WithHint(fail.Usagef("unknown check %q", id), "see all checks: %s", advice.Command("etcdha audit explain"))
 		}
 	}
 
@@ -116,22 +119,22 @@ func selectChecks(only []string, skip map[string]string) ([]Check, error) {
 func (r *Result) needs(format string, args ...any) {
 	if r.Verdict < NotChecked {
 		r.Verdict = NotChecked
-		r.Note = fmt.Sprintf(format, args...)
+		r.Note = advice.Hintf(format, args...)
 	}
 }
 
 // warn adds a finding about a missing safety margin.
-func (r *Result) warn(remedy, format string, args ...any) *Finding {
+func (r *Result) warn(remedy advice.Hint, format string, args ...any) *Finding {
 	return r.add(Warning, remedy, format, args...)
 }
 
 // fail adds a finding about something that would stop if one node failed, or that will stop soon.
-func (r *Result) fail(remedy, format string, args ...any) *Finding {
+func (r *Result) fail(remedy advice.Hint, format string, args ...any) *Finding {
 	return r.add(Failed, remedy, format, args...)
 }
 
 // down adds a finding about something that is broken right now.
-func (r *Result) down(remedy, format string, args ...any) *Finding {
+func (r *Result) down(remedy advice.Hint, format string, args ...any) *Finding {
 	f := r.add(Failed, remedy, format, args...)
 	f.broken = true
 	return f
@@ -139,12 +142,12 @@ func (r *Result) down(remedy, format string, args ...any) *Finding {
 
 // add adds a finding to the result, or merges it into a similar finding. The returned pointer is valid only until the
 // next finding is added.
-func (r *Result) add(v Verdict, remedy, format string, args ...any) *Finding {
+func (r *Result) add(v Verdict, remedy advice.Hint, format string, args ...any) *Finding {
 	r.Verdict = max(r.Verdict, v)
 
 	text := sentence{format: format, args: args}
 	for i := range r.Findings {
-		if f := &r.Findings[i]; f.Verdict == v && f.Remedy == remedy && f.sentence.merge(text) {
+		if f := &r.Findings[i]; f.Verdict == v && f.Remedy.Text == remedy.Text && f.sentence.merge(text) {
 			f.Text = f.sentence.String()
 			return f
 		}

@@ -822,7 +822,7 @@ func lines(r Result) []string {
 			continue
 		}
 		all = append(all, fmt.Sprintf("%s %s: %s", f.Verdict, r.ID, f.Text))
-		for line := range strings.Lines(f.Remedy) {
+		for line := range strings.Lines(f.Remedy.Text) {
 			all = append(all, "     "+strings.TrimSuffix(line, "\n"))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/status"
 )
@@ -46,7 +47,7 @@ var serverCauses = []string{
 
 func judgeServersReady(o *observation, r *Result) {
 	if o.apiErr != nil {
-		r.down("check that kube-apiserver is running on the control-plane nodes, and that this host can reach it", "%v",
+		r.down(advice.Prose("check that kube-apiserver is running on the control-plane nodes, and that this host can reach it"), "%v",
 			o.apiErr).because(serverCauses...)
 		return
 	}
@@ -54,7 +55,7 @@ func judgeServersReady(o *observation, r *Result) {
 		return
 	}
 
-	const remedy = "check the kube-apiserver log on that node"
+	remedy := advice.Prose("check the kube-apiserver log on that node")
 	if len(o.controlPlane()) == 0 {
 		o.needsServers(r)
 	}
@@ -221,22 +222,23 @@ func (c client) label() string {
 	return c.name + " on " + c.node
 }
 
-const endpointRemedy = "put a load balancer (etcdha loadbalancer --render haproxy) or a virtual IP in front of all apiservers"
+var endpointRemedy = advice.Hintf("put a load balancer (%s) or a virtual IP in front of all apiservers",
+	advice.Command("etcdha loadbalancer --render haproxy"))
 
 // remedy returns how the kubeconfig of a client has to be changed.
-func (c client) remedy(o *observation) string {
+func (c client) remedy(o *observation) advice.Hint {
 	if o.endpoint == nil || o.endpointNode() != "" {
-		return endpointRemedy + ", and use its address in " + c.file
+		return advice.Hintf("%s, and use its address in %s", endpointRemedy, c.file)
 	}
 
-	change := fmt.Sprintf("in %s: server: https://%s", c.file, o.endpoint.address)
+	change := advice.Hintf("in %s: server: https://%s", c.file, o.endpoint.address)
 	switch c.name {
 	case kubeletName:
-		change += "\nthen: systemctl restart kubelet"
+		return advice.Hintf("%s\nthen: %s", change, advice.Command("systemctl restart kubelet"))
 	case proxyName:
-		change += "\nthen: kubectl -n kube-system rollout restart daemonset kube-proxy"
+		return advice.Hintf("%s\nthen: %s", change, advice.Command("kubectl -n kube-system rollout restart daemonset kube-proxy"))
 	case controllerName, schedulerName:
-		change += "\nthen restart " + c.name
+		return advice.Hintf("%s\nthen restart %s", change, c.name)
 	}
 	return change
 }
@@ -253,12 +255,12 @@ func judgeServerCertificates(o *observation, r *Result) {
 			continue
 		}
 		judgeExpiry(o, r, s.host(), s.cert, "the certificate of the apiserver at "+s.label(),
-			"kubeadm certs renew apiserver, then restart kube-apiserver")
+			advice.Prose("kubeadm certs renew apiserver, then restart kube-apiserver"))
 	}
 }
 
 // judgeExpiry adds a finding if a certificate has expired or expires soon. It uses the same thresholds as the daemon's alerts.
-func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate, name, remedy string) {
+func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate, name string, remedy advice.Hint) {
 	expires := cert.NotAfter
 	remedy = o.renewal(remedy)
 
@@ -278,12 +280,12 @@ func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate,
 }
 
 // renewalOfEtcd returns instructions for renewing a certificate of etcd or of an etcd client.
-func (o *observation) renewalOfEtcd(cert *x509.Certificate) string {
-	if own := o.commands().Renewal(); own != "" {
+func (o *observation) renewalOfEtcd(cert *x509.Certificate) advice.Hint {
+	if own := o.commands().Renewal(); !own.IsZero() {
 		return own
 	}
 	if cert.NotAfter.After(o.at) {
-		return installer.Renew
+		return installer.Renew.Hint()
 	}
 	return installer.RenewExpired
 }

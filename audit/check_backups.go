@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/status/observed"
@@ -25,11 +26,12 @@ var backupChecks = []Check{
 		Title: "the newest backup is at most a day old, or as recent as the daemon's schedule requires",
 		Why:   "A restore loses everything that was written after the backup."},
 	{ID: "backup-verified", Topic: topicBackups,
-		judge: judgeProven("verified", status.Listed, jobname.Verify, verifiedLimit, "etcdha snapshot verify latest"),
+		judge: judgeProven("verified", status.Listed, jobname.Verify, verifiedLimit, advice.Command("etcdha snapshot verify latest")),
 		Title: "the newest verified backup is at most 8 days old, or as recent as the daemon's schedule requires",
 		Why:   "Stored data can become corrupt. Only reading a backup again detects the damage."},
 	{ID: "backup-rehearsed", Topic: topicBackups,
-		judge: judgeProven("rehearsed", status.Rehearsed, jobname.Rehearse, rehearsedLimit, "etcdha restore rehearse latest"),
+		judge: judgeProven("rehearsed", status.Rehearsed, jobname.Rehearse, rehearsedLimit,
+			advice.Command("etcdha restore rehearse latest")),
 		Title: "the newest rehearsed (test-restored) backup is at most 32 days old, or as recent as the daemon's schedule requires",
 		Why:   "Only a restore proves that a backup can be restored, and shows how long it takes."},
 	{ID: "recovery-tried", Topic: topicBackups, judge: judgeTried,
@@ -114,7 +116,7 @@ func judgeRecent(o *observation, r *Result) {
 		return
 	}
 
-	const remedy = "etcdha snapshot save\nthen schedule backups: docs/init.md"
+	remedy := advice.Hintf("%s\nthen schedule backups: docs/init.md", advice.Command("etcdha snapshot save"))
 	for _, s := range o.stores {
 		if s.Err != "" {
 			r.fail(s.Hint, "%s cannot be read: %s", s.URL, s.Err)
@@ -166,15 +168,15 @@ func (o *observation) expectedBackup() time.Time {
 // judgeProven returns a function that checks whether backups are regularly verified or rehearsed. If the given job has a
 // schedule, the check fails when the job is overdue. Otherwise, it fails when the newest verified or rehearsed backup is
 // older than the given limit.
-func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Duration, remedy string) func(*observation, *Result) {
+func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Duration, command advice.Command) func(*observation, *Result) {
 	return func(o *observation, r *Result) {
 		if !o.hasBackups(r) {
 			return
 		}
 
-		remedy := remedy
+		remedy := command.Hint()
 		if slices.ContainsFunc(o.stores, func(s store) bool { return s.decryption != nil }) {
-			remedy += " --identity FILE"
+			remedy = (command + " --identity FILE").Hint()
 		}
 
 		switch b := o.newest(least); {
@@ -205,7 +207,7 @@ func judgeTried(o *observation, r *Result) {
 		}
 	}
 
-	const remedy = "etcdha recover --dry-run"
+	remedy := advice.Command("etcdha recover --dry-run").Hint()
 	switch {
 	case last.IsZero():
 		r.warn(remedy, "nobody has tested whether the control plane can be recovered")
@@ -214,9 +216,11 @@ func judgeTried(o *observation, r *Result) {
 	}
 }
 
+const saveEncrypted advice.Command = "etcdha snapshot save --encrypt-to age1..."
+
 // copyLine returns the command that copies the backups to a bucket. It encrypts them if they are not encrypted yet.
-func (o *observation) copyLine(bucket string) string {
-	line := "etcdha snapshot copy --all --to " + bucket
+func (o *observation) copyLine(bucket string) advice.Command {
+	line := advice.Commandf("etcdha snapshot copy --all --to %s", bucket)
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.decryption != nil }) {
 		return line
 	}
@@ -228,7 +232,7 @@ func judgeElsewhere(o *observation, r *Result) {
 		return
 	}
 
-	remedy := o.copyLine("s3://BUCKET/PREFIX")
+	remedy := o.copyLine("s3://BUCKET/PREFIX").Hint()
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
@@ -254,7 +258,7 @@ func judgeEncrypted(o *observation, r *Result) {
 	// Check outdated stores too, because old backups also contain Secrets.
 	for _, s := range o.stores {
 		if s.Latest(status.Listed) != nil && !s.directory && s.decryption == nil {
-			r.fail("etcdha snapshot save --encrypt-to age1...\nsee docs/storage.md", "the newest backup in %s is not encrypted", s.URL)
+			r.fail(advice.Hintf("%s\nsee docs/storage.md", saveEncrypted), "the newest backup in %s is not encrypted", s.URL)
 		}
 	}
 }
@@ -285,12 +289,12 @@ func judgeLocked(o *observation, r *Result) {
 			r.needs("the lock status of the newest backup in %s (%v)", s.URL, s.lockErr)
 		case !s.directory:
 			kind, _, _ := kinds.Find(s.URL)
-			r.warn("add to the store URL: "+kind.Help.Lock, "no deletion lock was found on the newest backup in %s", s.URL)
+			r.warn(advice.Prose("add to the store URL: "+kind.Help.Lock), "no deletion lock was found on the newest backup in %s", s.URL)
 		}
 	}
 
 	if r.Verdict == Passed {
-		r.warn(o.copyLine("'s3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'"),
+		r.warn(o.copyLine("'s3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'").Hint(),
 			"all current backups are in directories, where they cannot be locked against deletion")
 	}
 }
@@ -306,12 +310,12 @@ func judgeWriter(o *observation, r *Result) {
 	for _, s := range stores {
 		if !s.directory && s.pruner == "" { // it is unknown whether this store allows deletion
 			r.needs("the permissions of the backup credentials: "+
-				"run etcdha storage check '%s' with those credentials to see whether they can delete backups", s.URL)
+				"run %s with those credentials to see whether they can delete backups", advice.Commandf("etcdha storage check '%s'", s.URL))
 			return
 		}
 	}
 
-	const remedy = "lock the backups, or prune from another host with separate credentials: docs/permissions.md"
+	remedy := advice.Prose("lock the backups, or prune from another host with separate credentials: docs/permissions.md")
 	for _, s := range stores {
 		if s.directory {
 			r.warn(remedy, "root on this host can delete every backup in %s", s.URL)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -16,10 +17,10 @@ const maxUncompacted = 2 * day
 // what really happened. It is enough if one apiserver or member compacts, because a compaction applies to the whole
 // cluster.
 func judgeCompaction(o *observation, r *Result) {
-	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
+	remedy := advice.Prose("remove --etcd-compaction-interval=0 from the apiservers")
 	switch {
 	case o.inDatabase.uncompactedFor > maxUncompacted:
-		r.fail(remedy+", and check their logs for failed compactions"+o.neverCompacted(),
+		r.fail(advice.Hintf("%s, and check their logs for failed compactions%s", remedy, o.neverCompacted()),
 			"etcd had not been compacted for %s when the newest backup was taken on %s",
 			status.Age(o.inDatabase.uncompactedFor), status.Date(o.inDatabase.at))
 		return
@@ -31,7 +32,9 @@ func judgeCompaction(o *observation, r *Result) {
 
 	// No sign of compaction was found. The check fails only if the settings of all apiservers and members were read.
 	if need, isUnseen := o.missing[kubernetes]; isUnseen {
-		r.needs("%s%s", need, strings.ReplaceAll(o.neverCompacted(), "\n", "; "))
+		hint := o.neverCompacted()
+		hint.Text = strings.ReplaceAll(hint.Text, "\n", "; ")
+		r.needs("%s%s", need, hint)
 	}
 	o.instancesOf(r, apiserverName)
 	o.etcdProcesses(r)
@@ -42,8 +45,9 @@ func judgeCompaction(o *observation, r *Result) {
 	}
 }
 
-// neverCompacted returns the hint for an etcd without Kubernetes, or "". Even without the API, etcd's keys may show Kubernetes.
-func (o *observation) neverCompacted() string {
+// neverCompacted returns the hint for an etcd without Kubernetes, or an empty hint. Even without the API, etcd's keys may show
+// Kubernetes.
+func (o *observation) neverCompacted() advice.Hint {
 	if o.etcd == nil {
 		return o.commands().NeverCompacted()
 	}

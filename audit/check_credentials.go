@@ -8,6 +8,7 @@ import (
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -57,13 +58,14 @@ func (f *files) credentialIn(config *clientcmdapi.Config, root, file string) (cr
 func judgeCredentials(o *observation, r *Result) {
 	var seen []string
 	judge := func(owner, host string, c credential) {
-		remedy := "kubeadm certs renew " + strings.TrimSuffix(path.Base(c.file), ".crt") + ", or renew it with your CA; then restart " + owner
+		renew := advice.Commandf("kubeadm certs renew %s", strings.TrimSuffix(path.Base(c.file), ".crt"))
+		remedy := advice.Hintf("%s, or renew it with your CA; then restart %s", renew, owner)
 		isOfInstaller := o.installer != nil && o.installer.Reissues(c.file)
 		if isOfInstaller || strings.Contains(path.Base(c.file), "etcd") {
 			remedy = o.renewalOfEtcd(c.cert)
 		}
 		if owner == kubeletName {
-			remedy = "find out why kubelet has not renewed this certificate: journalctl -u kubelet"
+			remedy = advice.Hintf("find out why kubelet has not renewed this certificate: %s", advice.Command("journalctl -u kubelet"))
 		}
 
 		judgeExpiry(o, r, host, c.cert, "the client certificate of "+owner+" on "+host+", "+c.file+",", remedy)
@@ -81,7 +83,8 @@ func judgeCredentials(o *observation, r *Result) {
 		case c.credential.cert == nil:
 		case c.name == yourKubectl: // the user's kubeconfig can be on any host
 			judgeExpiry(o, r, yourKubectl, c.credential.cert, "the client certificate of "+c.name+", "+c.file+",",
-				"kubeadm certs renew admin.conf && etcdha host restart clients, or issue a certificate with your CA; then replace "+c.file)
+				advice.Hintf("%s, or issue a certificate with your CA; then replace %s",
+					advice.Command("kubeadm certs renew admin.conf && etcdha host restart clients"), c.file))
 		default:
 			judge(c.name, c.node, c.credential)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -59,8 +60,8 @@ func judgeDisks(o *observation, r *Result) {
 		return
 	}
 
-	const remedy = "check what else writes to this disk, and move etcd to a fast, dedicated disk: " +
-		"https://etcd.io/docs/latest/op-guide/hardware/#disks"
+	remedy := advice.Prose("check what else writes to this disk, and move etcd to a fast, dedicated disk: " +
+		"https://etcd.io/docs/latest/op-guide/hardware/#disks")
 	for _, d := range o.disks {
 		switch {
 		case d.sync >= slowWrite:
@@ -72,7 +73,7 @@ func judgeDisks(o *observation, r *Result) {
 	}
 
 	if fastest >= slowWrite && len(r.Findings) == 0 {
-		r.warn("check the disks of the members, and the network between them", "etcd is slow: each write takes %s",
+		r.warn(advice.Prose("check the disks of the members, and the network between them"), "etcd is slow: each write takes %s",
 			fastest.Round(time.Millisecond))
 	}
 }

@@ -2,11 +2,11 @@ package audit
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -44,14 +44,15 @@ func judgeElectionEnabled(o *observation, r *Result) {
 
 			switch {
 			case ok && value != "true":
-				r.down("remove --leader-elect="+value, "%s on %s runs with --leader-elect=%s", name, c.node, value).on(c.node)
+				r.down(advice.Prose("remove --leader-elect="+value), "%s on %s runs with --leader-elect=%s", name, c.node, value).on(c.node)
 			case !ok && c.hasUnreadConfig():
 				r.needs("the configuration file of %s on %s, because that file may disable leader election: run etcdha there", name, c.node)
 			case !ok && set == "false":
-				r.down("remove leaderElection.leaderElect from its --config", "the --config file for %s on %s has leaderElect: false",
-					name, c.node).on(c.node)
+				r.down(advice.Prose("remove leaderElection.leaderElect from its --config"),
+					"the --config file for %s on %s has leaderElect: false", name, c.node).on(c.node)
 			case o.leadsAlone(&c):
-				r.down("remove --leader-elect-resource-namespace and --leader-elect-resource-name, or set the same values on all instances",
+				r.down(advice.Prose("remove --leader-elect-resource-namespace and --leader-elect-resource-name, "+
+					"or set the same values on all instances"),
 					"two %s instances are both acting as leader: the instance on %s uses the lease %s, but the others use %s", name, c.node,
 					c.leaseName(), o.leaseName(name)).on(c.node)
 			}
@@ -113,7 +114,7 @@ func judgeStandby(o *observation, r *Result) {
 
 		for _, c := range o.instancesOf(r, l.component) {
 			if c.state == Down && c.node != l.holder {
-				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name,
+				f := add(advice.Commandf("kubectl -n kube-system logs --prefix --tail 20 -l component=%s", c.name).Hint(),
 					"%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.problem, "its Pod is not ready"))
 				f.on(c.node).because("nodes-ready")
 				f.broken = true
@@ -126,7 +127,7 @@ func judgeStandby(o *observation, r *Result) {
 			if len(o.controlPlaneHosts()) == 1 {
 				cause = "nodes-count"
 			}
-			r.fail("check that the other control-plane nodes have a manifest or systemd unit for this component",
+			r.fail(advice.Prose("check that the other control-plane nodes have a manifest or systemd unit for this component"),
 				"%s is running only on %s: no other instance can take over", l.component, l.holder).because(cause)
 		}
 	}
@@ -173,7 +174,7 @@ func judgeElectionTimes(o *observation, r *Result) {
 			if c.hasUnreadConfig() {
 				r.needs("the --config file for %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 			} else if e := c.election(); e.takeover() > slowTakeover {
-				r.warn("remove the --leader-elect-... flags: the defaults are 15s, 10s and 2s",
+				r.warn(advice.Prose("remove the --leader-elect-... flags: the defaults are 15s, 10s and 2s"),
 					"if the %s leader on %s fails, another instance needs up to %s to take over",
 					name, c.node, e.takeover()).on(c.node)
 			}
@@ -199,7 +200,7 @@ func judgeElectionMargins(o *observation, r *Result) {
 			e := c.election()
 			// The renew deadline starts at the next attempt to renew, which is one retry period after the last success.
 			if last := e.retry + e.renew; last > e.lease {
-				r.warn(fmt.Sprintf("set --leader-elect-lease-duration to more than %s, or remove the --leader-elect-... flags", last),
+				r.warn(advice.Hintf("set --leader-elect-lease-duration to more than %s, or remove the --leader-elect-... flags", last),
 					"two leaders can be active at once: %s on %s may keep acting as leader for %s after it last renewed its lease, "+
 						"but another instance takes over after %s", name,
 					c.node, last, e.lease).on(c.node)
@@ -209,7 +210,7 @@ func judgeElectionMargins(o *observation, r *Result) {
 			case assumed:
 				r.needs("etcd's --election-timeout, to compare it with --leader-elect-renew-deadline")
 			case e.renew < pause:
-				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s. "+
+				r.warn(advice.Hintf("set --leader-elect-renew-deadline to more than %s. "+
 					"Set --leader-elect-lease-duration to more than the renew deadline plus the retry period", pause),
 					"%s on %s gives up leadership if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name,
 					c.node,
@@ -224,7 +225,7 @@ var leaderCauses = []string{"etcd-quorum", "etcd-alarms", "webhooks", "nodes-rea
 
 func judgeHolder(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
-		remedy := fmt.Sprintf("check the %s log on each control-plane node", l.component)
+		remedy := advice.Hintf("check the %s log on each control-plane node", l.component)
 		switch age := o.at.Sub(l.renewed); {
 		case l.holder == "":
 			r.down(remedy, "%s has no leader: no instance holds its lease", l.component).because(leaderCauses...)
@@ -284,7 +285,7 @@ func judgeChanges(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
 		usual := initialChanges*float64(len(o.controlPlaneHosts())) + changesPerDay*o.at.Sub(l.created).Hours()/24
 		if float64(l.changes) > usual {
-			r.warn("check for restarts and for slow etcd disks (etcd_disk_wal_fsync_duration_seconds)",
+			r.warn(advice.Prose("check for restarts and for slow etcd disks (etcd_disk_wal_fsync_duration_seconds)"),
 				"the %s leader has changed %d times in %s", l.component, l.changes, status.Age(o.at.Sub(l.created)))
 		}
 	}

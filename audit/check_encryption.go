@@ -1,12 +1,16 @@
 package audit
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/advice"
+)
 
 // judgeEncryption checks that the apiservers encrypt Secrets, which would otherwise be readable in every etcd backup.
 //
 // It can read the encryption configuration only on this host. That is enough, because all apiservers need the same configuration.
 func judgeEncryption(o *observation, r *Result) {
-	const remedy = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/"
+	remedy := advice.Prose("https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/")
 	servers := o.instancesOf(r, apiserverName)
 	known := slices.ContainsFunc(servers, func(c component) bool { return c.encryption != "" })
 

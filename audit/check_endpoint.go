@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
 	"github.com/etcdha/etcdha/internal/node/ipaddress"
@@ -68,7 +69,7 @@ func judgeEndpoint(o *observation, r *Result) {
 	case e.servers == 0 && o.noDirectAccess():
 		r.needs(directConnection)
 	case e.servers == 0:
-		r.down("check that the load balancer is running and can reach the apiservers",
+		r.down(advice.Prose("check that the load balancer is running and can reach the apiservers"),
 			"no apiserver is responding at %s (from %s): %v", e.address,
 			e.source, e.err).on(e.address)
 	case reachable < 2 || e.servers >= reachable:
@@ -81,12 +82,12 @@ func judgeEndpoint(o *observation, r *Result) {
 			e.dialed, e.address)
 	case len(hidden) == reachable-e.servers:
 		for _, s := range hidden {
-			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
+			r.warn(advice.Prose("add this apiserver to the load balancer, or check why the load balancer cannot reach it"),
 				"the apiserver at %s is not reachable through %s", s.label(), e.address).on(s.host())
 		}
 	default: // some apiservers share a certificate, so the missing apiservers cannot be named
-		r.warn("add the other apiservers to the load balancer", "%d of %d apiservers are reachable through %s", e.servers, reachable,
-			e.address)
+		r.warn(advice.Prose("add the other apiservers to the load balancer"),
+			"%d of %d apiservers are reachable through %s", e.servers, reachable, e.address)
 	}
 }
 
@@ -189,9 +190,9 @@ func judgeRedundant(o *observation, r *Result) {
 	case o.endpointNode() != "": // the endpoint-servers check reports this case
 		r.needs(sharedAddressNote)
 	case host != "":
-		r.fail(
-			"run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): docs/loadbalancer.md",
-			"%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
+		remedy := advice.Prose("run a second load balancer on another host, and share a virtual IP between them " +
+			"(for example, with keepalived): docs/loadbalancer.md")
+		r.fail(remedy, "%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
 	// The address is redundant. If a host fails, clients try the next IP address, or another host takes over the virtual
 	// IP.
 	case len(addresses) > 1 || len(vipHosts) > 1:
@@ -225,7 +226,8 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 	if o.terminatesTLS() {
 		for _, cert := range o.endpoint.certs {
 			if cert.VerifyHostname(host) != nil {
-				r.fail("give the load balancer a certificate for "+host, "the load balancer's certificate is not valid for %s", host)
+				remedy := advice.Hintf("give the load balancer a certificate for %s", host)
+				r.fail(remedy, "the load balancer's certificate is not valid for %s", host)
 			}
 		}
 		return

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
@@ -194,7 +195,8 @@ func judgeQuorum(o *observation, r *Result) {
 		f := failure{observation: o, lost: []string{p.name}}
 		f.findMembers()
 		if len(f.members) > 1 && f.etcdCost().Effect == Stops {
-			r.fail("run each member on a separate host: docs/membership.md", "%s has %d of %d members: etcd will lose quorum if that host fails",
+			remedy := advice.Prose("run each member on a separate host: docs/membership.md")
+			r.fail(remedy, "%s has %d of %d members: etcd will lose quorum if that host fails",
 				p.name, len(f.members), len(o.etcd.Members)).on(p.name)
 		}
 	}
@@ -218,7 +220,7 @@ func judgeVersions(o *observation, r *Result) {
 		versions = append(versions, v+" on "+strings.Join(members[v], ", "))
 	}
 	if len(versions) > 1 {
-		r.warn("finish the upgrade, one member at a time"+o.commands().Upgrade(),
+		r.warn(advice.Hintf("finish the upgrade, one member at a time%s", o.commands().Upgrade()),
 			"the members have different versions: %s", strings.Join(versions, "; "))
 	}
 }
@@ -249,9 +251,10 @@ func judgePorts(o *observation, r *Result) {
 
 		switch {
 		case p.plain:
-			r.fail("configure "+p.member+" with https:// URLs, certificates, "+flags, "%s answers without TLS at %s", p.member, p.url)
+			r.fail(advice.Hintf("configure %s with https:// URLs, certificates, %s", p.member, flags),
+				"%s answers without TLS at %s", p.member, p.url)
 		case p.open:
-			r.fail("configure "+p.member+" with "+flags+"\n"+o.commands().Set(p.member, auth+"=true", ca+"=FILE"),
+			r.fail(advice.Hintf("configure %s with %s\n%s", p.member, flags, o.commands().Set(p.member, auth+"=true", ca+"=FILE")),
 				"%s accepts clients without a certificate at %s", p.member, p.url)
 		case p.cert == nil:
 			r.needs("a response from %s at %s", p.member, p.url)
@@ -311,29 +314,37 @@ func judgeServers(o *observation, r *Result) {
 
 		switch known := len(current) - len(unmatched); {
 		case err != nil:
-			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v",
+			r.down(onThatHost(showAPIServer), "kube-apiserver on %s has --etcd-servers=%s: %v",
 				c.node, value, err).on(c.node).because("etcd-cluster")
 		case slices.ContainsFunc(unmatched, hasHostName):
-			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
+			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run %s", value, c.node, showAPIServer)
 		case known == 0 && o.hasReadyServer(c.node): // the apiserver reaches etcd through a load balancer or another network
-			r.needs("to know which members --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
+			r.needs("to know which members --etcd-servers=%s points to: on %s, run %s", value, c.node, showAPIServer)
 		case known == 0:
-			r.down(rewireRemedy+" --endpoints="+strings.Join(choice.Servers, ","),
+			r.down(onThatHost(advice.Commandf("%s --endpoints=%s", rewire, strings.Join(choice.Servers, ","))),
 				"kube-apiserver on %s is not using any current etcd member: --etcd-servers=%s lists only removed or unknown members",
 				c.node, value).on(c.node)
 		case apiserver.SameServers(current, choice.Servers):
 		case known == 1:
-			r.fail(rewireRemedy, "kube-apiserver on %s depends on a single etcd member: it has --etcd-servers=%s, but should have %s",
+			r.fail(onThatHost(rewire), "kube-apiserver on %s depends on a single etcd member: it has --etcd-servers=%s, but should have %s",
 				c.node, value, strings.Join(choice.Servers, ",")).on(c.node)
 		default:
-			r.warn(rewireRemedy, "kube-apiserver on %s has --etcd-servers=%s, but should have %s", c.node, value,
+			r.warn(onThatHost(rewire), "kube-apiserver on %s has --etcd-servers=%s, but should have %s", c.node, value,
 				strings.Join(choice.Servers, ",")).on(c.node)
 		}
 	}
 }
 
-// rewireRemedy is the remedy for an apiserver that lists the wrong etcd members.
-const rewireRemedy = "on that host:\netcdha apiserver rewire --from-members"
+// Commands for an apiserver that lists the wrong etcd members.
+const (
+	showAPIServer advice.Command = "etcdha apiserver show"
+	rewire        advice.Command = "etcdha apiserver rewire --from-members"
+)
+
+// onThatHost returns the remedy to run a command on the host that a finding names.
+func onThatHost(command advice.Command) advice.Hint {
+	return advice.Hintf("on that host:\n%s", command)
+}
 
 func (o *observation) addressesOf(name string) []string {
 	if name == o.thisHost.name && len(o.thisHost.addresses) > 0 {

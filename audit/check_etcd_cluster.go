@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -14,8 +15,8 @@ func judgeCluster(o *observation, r *Result) {
 	judgeMembers(o, r)
 
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
-		r.down("query each apiserver: kubectl get nodes --server https://ADDRESS:6443\nif an apiserver lists no nodes, "+
-			"stop the etcd that this apiserver uses: docs/disasters.md",
+		r.down(advice.Hintf("query each apiserver: %s\nif an apiserver lists no nodes, "+
+			"stop the etcd that this apiserver uses: docs/disasters.md", advice.Command("kubectl get nodes --server https://ADDRESS:6443")),
 			"Kubernetes has no nodes, although a kubelet is running on this host: an apiserver is using an etcd that does not have your data")
 	}
 }

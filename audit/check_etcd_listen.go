@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -48,12 +49,13 @@ func judgeListen(o *observation, r *Result) {
 }
 
 func (l listener) judge(o *observation, r *Result, host string, urls []string) {
-	how := "\n" + o.commands().Set("MEMBER", l.flag+"=URLS")
+	how := o.commands().Set("MEMBER", l.flag+"=URLS")
 
 	exposed := slices.DeleteFunc(slices.Clone(urls), isLoopbackURL)
 	for _, u := range exposed {
 		if strings.HasPrefix(u, "http://") && !o.isReportedPlain(host, u) {
-			r.fail("use https:// in --"+l.flag+", or a loopback address"+how, "etcd on %s listens without TLS at %s", host, u)
+			remedy := advice.Hintf("use https:// in --%s, or a loopback address\n%s", l.flag, how)
+			r.fail(remedy, "etcd on %s listens without TLS at %s", host, u)
 		}
 	}
 
@@ -62,7 +64,7 @@ func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 		return
 	}
 
-	remedy := "add an https:// URL with the host's address to --" + l.flag + how
+	remedy := advice.Hintf("add an https:// URL with the host's address to --%s\n%s", l.flag, how)
 	if l.peer {
 		r.fail(remedy, "etcd on %s listens for peers at %s only: members on other hosts cannot connect", host, strings.Join(urls, ",")).on(host)
 	} else if !o.isManaged() { // k0s deliberately serves clients on loopback only

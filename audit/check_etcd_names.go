@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -68,9 +69,10 @@ func (p port) judgeName(o *observation, r *Result, host, clientNote string) {
 	case p.cert == nil:
 		r.needs("the certificate of %s at %s", p.member, p.url)
 	case p.cert.VerifyHostname(host) != nil:
-		r.fail("issue a certificate that is also valid for "+host+", and restart etcd: "+o.commands().Restart()+"\n"+
-			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. "+
-			"Remove etcd/"+file+".crt and etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
+		remedy := advice.Hintf("issue a certificate that is also valid for %s, and restart etcd: %s\n"+
+			"with kubeadm: add the address to etcd.local.%s in kubeadm's configuration. Remove etcd/%s.crt and etcd/%s.key, then: %s",
+			host, o.commands().Restart(), names, file, file, advice.Commandf("kubeadm init phase certs %s --config FILE", phase))
+		r.fail(remedy,
 			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, clientNote)
 	}
 }

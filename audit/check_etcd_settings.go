@@ -3,6 +3,7 @@ package audit
 import (
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -34,7 +35,7 @@ func judgeDiskLoss(o *observation, r *Result) {
 		return
 	}
 
-	const remedy = "on that host:\netcdha member guard"
+	remedy := onThatHost(advice.Command("etcdha member guard"))
 	var unseen []string
 	for _, m := range o.etcd.Listed() {
 		flags, current := o.nextFlags(m)

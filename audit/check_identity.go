@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/status"
 )
@@ -66,11 +67,11 @@ func judgeIdentity(o *observation, r *Result) {
 		case s.decryption.err != nil:
 			r.needs("the newest backup in %s: %v", s.URL, s.decryption.err)
 		case s.lockedOut():
-			r.fail("find the private key for one of these public keys, or encrypt new backups to a key that you have:\n"+
-				"etcdha snapshot save --encrypt-to age1...",
+			r.fail(advice.Hintf("find the private key for one of these public keys, or encrypt new backups to a key that you have:\n%s",
+				saveEncrypted),
 				"the private keys you provided cannot decrypt the newest backup in %s: it is encrypted to %s", s.URL, keys)
 		default:
-			r.warn("etcdha snapshot verify latest --identity FILE",
+			r.warn(advice.Command("etcdha snapshot verify latest --identity FILE").Hint(),
 				"nobody has decrypted a backup in %s yet: the newest one is encrypted to %s", s.URL, keys)
 		}
 	}

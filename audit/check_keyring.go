@@ -1,9 +1,10 @@
 package audit
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 const topicKeys = "keys"
@@ -103,7 +104,7 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 	for _, own := range others {
 		theirs := strings.Join(hostsOf(usual), ", ")
 		hosts := strings.Join(hostsOf(own), ", ")
-		remedy := fmt.Sprintf("collect the keys from all hosts in one --encryption-provider-config file. Put the keys from %s first. "+
+		remedy := advice.Hintf("collect the keys from all hosts in one --encryption-provider-config file. Put the keys from %s first. "+
 			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].host())
 
 		if failed := fails(own[0]); failed != "" {
@@ -123,7 +124,7 @@ func judgeAccountKeys(o *observation, r *Result) {
 	for _, own := range others {
 		theirs := strings.Join(hostsOf(usual), ", ")
 		hosts := strings.Join(hostsOf(own), ", ")
-		remedy := fmt.Sprintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
+		remedy := advice.Hintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
 			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki). Then restart kube-apiserver and kube-controller-manager there",
 			usual[0].host(), hosts)
 

@@ -2,10 +2,10 @@ package audit
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/status"
 )
@@ -50,8 +50,8 @@ func judgeKeptFiles(o *observation, r *Result) {
 	}
 
 	if i := o.installer; o.isManaged() && len(i.Keep) > 0 {
-		r.needs("a backup outside of this host that includes %s (on this host: etcdha snapshot save --encrypt-to age1...). "+
-			"If you have copies elsewhere, pass --skip %s=WHERE", strings.Join(i.Keep, ", "), r.ID)
+		r.needs("a backup outside of this host that includes %s (on this host: %s). "+
+			"If you have copies elsewhere, pass --skip %s=WHERE", strings.Join(i.Keep, ", "), saveEncrypted, r.ID)
 		return
 	}
 
@@ -72,16 +72,16 @@ func judgeKeptFiles(o *observation, r *Result) {
 	files = slices.Compact(files)
 	list := strings.Join(files, ", ")
 
-	const save = "etcdha snapshot save --encrypt-to age1..."
 	mayHaveCopy := slices.ContainsFunc(o.stores, func(s store) bool { return s.hasFiles && !s.directory })
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 && !mayHaveCopy {
-		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\n"+
-			"the daemon's encrypted backups include these files too. If it cannot read a file, run: etcdha init\n"+
-			"if you have copies elsewhere, skip this check and name their location: --skip %s=WHERE", save, r.ID),
-			"%s has the only known copy of the CA private keys and of these files: %s", hosts[0], list)
+		remedy := advice.Hintf("on this host: %s\n"+
+			"the daemon's encrypted backups include these files too. If it cannot read a file, run: %s\n"+
+			"if you have copies elsewhere, skip this check and name their location: --skip %s=WHERE",
+			saveEncrypted+" --store s3://BUCKET/PREFIX", advice.Command("etcdha init"), r.ID)
+		r.warn(remedy, "%s has the only known copy of the CA private keys and of these files: %s", hosts[0], list)
 		return
 	}
 
 	r.needs("a backup outside of this host with the private key of each CA and these files: %s (to take one: %s). "+
-		"If you have copies elsewhere, pass --skip %s=WHERE", list, save, r.ID)
+		"If you have copies elsewhere, pass --skip %s=WHERE", list, saveEncrypted, r.ID)
 }

@@ -39,14 +39,14 @@ var nodeChecks = []Check{
 
 func judgeNodeCount(o *observation, r *Result) {
 	kind := "node"
-	remedy := "join control-plane nodes until there are three: docs/control-plane-nodes.md"
+	remedy := advice.Prose("join control-plane nodes until there are three: docs/control-plane-nodes.md")
 	hosts := o.controlPlaneHosts()
 	if len(o.controlPlane()) == 0 {
 		kind = "host"
-		remedy = "set up apiservers and etcd members on more hosts until there are three of each"
+		remedy = advice.Prose("set up apiservers and etcd members on more hosts until there are three of each")
 	}
 	if o.etcd != nil && o.etcd.Layout() == advice.Nodes {
-		remedy = strings.TrimSpace(remedy + "\n" + o.etcd.AddVoterRemedy())
+		remedy = advice.Lines(remedy, o.etcd.AddVoterRemedy())
 	}
 
 	switch len(hosts) {
@@ -95,9 +95,10 @@ func judgeNodesReady(o *observation, r *Result) {
 			continue
 		}
 
-		remedy := "kubectl describe node " + n.name
+		remedy := advice.Commandf("kubectl describe node %s", n.name).Hint()
 		if o.hasLostItsMember(n.name) {
-			remedy += "\nits etcd member was removed; if the host is lost for good: " + advice.Nodes.RemoveLost(n.name)
+			remedy = advice.Hintf("%s\nits etcd member was removed; if the host is lost for good: %s",
+				remedy, advice.Nodes.RemoveLost(n.name))
 		}
 
 		f := r.down(remedy, "%s is not ready: %s", n.name, cmp.Or(n.reason, "no reason is given")).on(n.name)
@@ -132,7 +133,7 @@ func judgeZones(o *observation, r *Result) {
 
 	for _, zone := range sortedKeys(zones) {
 		if in := zones[zone]; len(in) > 1 && 2*len(in) >= len(nodes) {
-			r.warn("spread the control-plane nodes over three zones",
+			r.warn(advice.Prose("spread the control-plane nodes over three zones"),
 				"zone %s has %d of %d control-plane nodes: %s", zone, len(in), len(nodes), strings.Join(in, ", "))
 		}
 	}
@@ -143,9 +144,9 @@ func judgeWorkloads(o *observation, r *Result) {
 	o.lacks(r, pods)
 
 	for _, n := range nodes {
-		remedy := fmt.Sprintf("kubectl taint nodes %s %s:NoSchedule", n.name, controlPlaneLabel)
+		remedy := advice.Commandf("kubectl taint nodes %s %s:NoSchedule", n.name, controlPlaneLabel).Hint()
 		if n.tainted { // a taint does not remove Pods that are already running
-			remedy = "delete these Pods, so that they start on other nodes"
+			remedy = advice.Prose("delete these Pods, so that they start on other nodes")
 		}
 
 		switch {
@@ -187,7 +188,7 @@ func judgeSkew(o *observation, r *Result) {
 		return
 	}
 
-	const remedy = "upgrade one minor version at a time: first all apiservers, then the other components, then the kubelets"
+	remedy := advice.Prose("upgrade one minor version at a time: first all apiservers, then the other components, then the kubelets")
 	if newest.Minor-oldest.Minor > apiserverSkew {
 		r.fail(remedy, "the apiserver versions are too far apart: %s to %s", oldest, newest)
 		// Skip the other components. None of their versions could be compatible with all of these apiservers.
@@ -272,7 +273,8 @@ func judgeSettings(o *observation, r *Result) {
 
 		for _, c := range components {
 			if other := differences(c, usual); len(other) > 0 {
-				r.warn("set the same values on both nodes", "%s has different settings on %s and on %s: %s", name, c.node, usual.node,
+				remedy := advice.Prose("set the same values on both nodes")
+				r.warn(remedy, "%s has different settings on %s and on %s: %s", name, c.node, usual.node,
 					strings.Join(other, ", ")).
 					on(c.node).because("election-enabled", "election-times", "election-margins")
 			}

@@ -3,6 +3,7 @@ package audit
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -47,7 +48,8 @@ func (o *observation) recordedSchedules() []schedule {
 		found := schedule{name: "the daemon on " + s.lastSave.Instance}
 		if s.lastSave.Slot.Before(o.expectedBackup()) {
 			found.paused = "its last run was " + status.Age(o.at.Sub(s.lastSave.Slot)) + " ago"
-			found.resume = "make sure that the daemon is running, and check its schedule: etcdha daemon check --config /etc/etcdha/config.yaml"
+			found.resume = advice.Hintf("make sure that the daemon is running, and check its schedule: %s",
+				advice.Command("etcdha daemon check --config /etc/etcdha/config.yaml"))
 		}
 		all = append(all, found)
 	}

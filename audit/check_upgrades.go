@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
@@ -87,7 +88,7 @@ func judgeUpgradeRelease(o *observation, r *Result) {
 
 	for _, u := range upgrades {
 		if who := old[u.to]; len(who) > 0 {
-			r.warn(fmt.Sprintf("upgrade every member to etcd %s or later before upgrading to %s: %s", u.release, u.to, u.guide()),
+			r.warn(advice.Hintf("upgrade every member to etcd %s or later before upgrading to %s: %s", u.release, u.to, u.guide()),
 				"%s: too old to upgrade to etcd %s, which requires %s or later", strings.Join(who, ", "), u.to, u.release)
 		}
 	}
@@ -109,7 +110,7 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		return
 	}
 
-	upgradeFirst := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
+	upgradeFirst := advice.Hintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
 		next.release, next.to)
 	backup := status.Date(o.inDatabase.at)
 
@@ -123,7 +124,8 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		if !isStale {
 			report = r.warn
 			will = "may"
-			remedy = "if the members have changed since that backup, take a new one: etcdha snapshot save\n" + remedy
+			remedy = advice.Hintf("if the members have changed since that backup, take a new one: %s\n%s",
+				advice.Command("etcdha snapshot save"), remedy)
 		}
 
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
@@ -156,8 +158,9 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 			// For a flag that takes no value, the variable value is meaningless.
 			value, _ := etcdflags.Value(m.Status.Flags, name)
 			if strings.HasPrefix(arg, "-") && u.refused.MatchString(name+"="+value) {
-				r.fail("replace the flag as the upgrade guide describes: "+u.guide()+"\nor remove it: "+o.commands().Restart(name+"="),
-					"%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
+				remedy := advice.Hintf("replace the flag as the upgrade guide describes: %s\nor remove it: %s",
+					u.guide(), o.commands().Restart(name+"="))
+				r.fail(remedy, "%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
 			}
 		}
 	})
@@ -165,12 +168,14 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 
 // v2KeysRemedy returns instructions for deleting the keys of etcd's v2 API. The instructions include a restart with
 // --snapshot-count=1. Without that restart, the members would replay the deletion from their raft logs after the upgrade.
-func (o *observation) v2KeysRemedy() string {
-	return "delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:\n" +
-		"ETCDCTL_API=2 etcdctl ls\n" +
-		"ETCDCTL_API=2 etcdctl rm --recursive KEY\n" +
-		"then: " + o.commands().Restart("snapshot-count=1", "enable-v2=") + "\n" +
-		"a minute later: " + o.commands().Restart("snapshot-count=") + "\n"
+func (o *observation) v2KeysRemedy() advice.Hint {
+	return advice.Lines(
+		advice.Prose("delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:"),
+		advice.Command("ETCDCTL_API=2 etcdctl ls").Hint(),
+		advice.Command("ETCDCTL_API=2 etcdctl rm --recursive KEY").Hint(),
+		advice.Hintf("then: %s", o.commands().Restart("snapshot-count=1", "enable-v2=")),
+		advice.Hintf("a minute later: %s", o.commands().Restart("snapshot-count=")),
+	)
 }
 
 // judgeV2Keys checks that etcd holds no v2 keys. The data directory of one member is enough, because all members have
@@ -188,7 +193,8 @@ func judgeV2Keys(o *observation, r *Result) {
 	case o.v2Keys == nil:
 		r.needs("a member's data directory: run etcdha on its host, as root")
 	case *o.v2Keys:
-		r.fail(o.v2KeysRemedy()+next.guide(), "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
+		remedy := advice.Lines(o.v2KeysRemedy(), advice.Prose(next.guide()))
+		r.fail(remedy, "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
 	}
 }
 
@@ -206,7 +212,8 @@ func judgeDowngrade(o *observation, r *Result) {
 
 		answers++
 		if s.DowngradeTo != "" {
-			r.warn("finish the downgrade, or run: etcdctl downgrade cancel", "a downgrade to etcd %s is in progress", s.DowngradeTo)
+			remedy := advice.Hintf("finish the downgrade, or run: %s", advice.Command("etcdctl downgrade cancel"))
+			r.warn(remedy, "a downgrade to etcd %s is in progress", s.DowngradeTo)
 			return
 		}
 	}

@@ -13,6 +13,8 @@ import (
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // webhook is an admission webhook with failurePolicy Fail. While such a webhook is down, the apiserver rejects all
@@ -35,9 +37,9 @@ func judgeWebhooks(o *observation, r *Result) {
 			continue
 		}
 
-		remedy := fmt.Sprintf(
-			"start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it once the Pods are running:\n"+
-				"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
+		remedy := advice.Hintf("start the webhook's Pods. "+
+			"If the webhook blocks its own Pods, delete its configuration, and reapply it once the Pods are running:\n%s",
+			advice.Commandf("kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config))
 		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.problem)
 		if !w.all {
 			// This webhook reviews only some resources, so Nodes and leases can still be updated. A finding that names no

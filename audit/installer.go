@@ -3,6 +3,7 @@ package audit
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/status"
@@ -46,17 +47,17 @@ func (o *observation) adapt(r *Result) {
 	if i.RunsEtcd && slices.Contains(unmanagedOnly, r.ID) {
 		r.Verdict = Skipped
 		r.Findings = nil
-		r.Note = "not applicable, because " + i.Name + " starts and restores etcd: see " + i.Page
+		r.Note = advice.Hintf("not applicable, because %s starts and restores etcd: see %s", i.Name, i.Page)
 	}
 
 	for k := range r.Findings {
 		f := &r.Findings[k]
 		switch {
 		case slices.Contains(changeSettings, r.ID), slices.Contains(restartEtcd, r.ID) && !i.RunsEtcd:
-			f.Remedy += "\n" + i.Configure
+			f.Remedy = advice.Hintf("%s\n%s", f.Remedy, i.Configure)
 		case !slices.Contains(changeMembers, r.ID):
 		case !i.RunsEtcd:
-			f.Remedy += "\n" + i.Members
+			f.Remedy = advice.Hintf("%s\n%s", f.Remedy, i.Members)
 		case r.ID != "etcd-members": // package membership already adapts the remedies of etcd-members
 			f.Remedy = i.MemberHint()
 		}
@@ -66,7 +67,7 @@ func (o *observation) adapt(r *Result) {
 // renewal returns instructions for renewing a certificate that is not a CA. Normally, it returns defaultAdvice. If a
 // Kubernetes installer manages etcd, that installer renews all such certificates, so renewal returns the instructions for
 // that installer.
-func (o *observation) renewal(defaultAdvice string) string {
+func (o *observation) renewal(defaultAdvice advice.Hint) advice.Hint {
 	if o.isManaged() {
 		return o.commands().Renewal()
 	}

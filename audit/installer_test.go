@@ -56,12 +56,12 @@ func TestRemediesOfInstallers(t *testing.T) {
 
 		remedies := ""
 		for _, r := range run(o, checks, nil) {
-			remedies += r.Findings[0].Remedy + "\n"
+			remedies += r.Findings[0].Remedy.Text + "\n"
 		}
 
-		expect.Contains(t, remedies, o.installer.Renew)
+		expect.Contains(t, remedies, o.installer.Renew.Text)
 		advisesRestart := strings.Contains(remedies, "etcdha member restart")
-		if strings.Count(remedies, o.installer.Configure) != 1 || advisesRestart == o.installer.RunsEtcd {
+		if strings.Count(remedies, o.installer.Configure.Text) != 1 || advisesRestart == o.installer.RunsEtcd {
 			t.Errorf("%s:\n%s", o.installer.Name, remedies)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/membership"
@@ -278,10 +279,10 @@ type database struct {
 
 // schedule is something that takes backups of etcd regularly.
 type schedule struct {
-	name   string // such as "CronJob kube-system/etcd-backup"
-	host   string // the host of a cron file or systemd timer; otherwise ""
-	paused string // why no backups are being taken; "" if the schedule is active
-	resume string // instructions for resuming a paused schedule
+	name   string      // such as "CronJob kube-system/etcd-backup"
+	host   string      // the host of a cron file or systemd timer; otherwise ""
+	paused string      // why no backups are being taken; "" if the schedule is active
+	resume advice.Hint // instructions for resuming a paused schedule
 }
 
 // controlPlane returns the nodes of the control plane.

@@ -3,7 +3,6 @@ package audit
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -66,10 +66,11 @@ func (o *observation) readDaemonSets(ctx context.Context, api *kube) {
 			continue
 		case d.Status.DesiredNumberScheduled == 0:
 			s.paused = "it has no Pod, because no node is eligible to run one"
-			s.resume = "on each control-plane node without the label " + controlPlaneLabel + ": kubeadm init phase mark-control-plane"
+			s.resume = advice.Hintf("on each control-plane node without the label %s: %s",
+				controlPlaneLabel, advice.Command("kubeadm init phase mark-control-plane"))
 		default:
 			s.paused = "none of its Pods is ready"
-			s.resume = fmt.Sprintf("kubectl -n %s describe daemonset %s", d.Namespace, d.Name)
+			s.resume = advice.Commandf("kubectl -n %s describe daemonset %s", d.Namespace, d.Name).Hint()
 		}
 		o.idleDaemonSets = append(o.idleDaemonSets, s)
 	}
@@ -87,7 +88,7 @@ func newSchedule(job *batchv1.CronJob) schedule {
 	s := schedule{name: "CronJob " + job.Namespace + "/" + job.Name}
 	if job.Spec.Suspend != nil && *job.Spec.Suspend {
 		s.paused = "it is suspended"
-		s.resume = fmt.Sprintf(`kubectl -n %s patch cronjob %s -p '{"spec":{"suspend":false}}'`, job.Namespace, job.Name)
+		s.resume = advice.Commandf(`kubectl -n %s patch cronjob %s -p '{"spec":{"suspend":false}}'`, job.Namespace, job.Name).Hint()
 	}
 	return s
 }

@@ -177,7 +177,7 @@ func TestIncompleteAPI(t *testing.T) {
 	}
 	seen.missing[kubernetes] = err.Error()
 	for _, r := range run(seen, nodeChecks, nil) {
-		if r.Verdict != NotChecked || !strings.Contains(r.Note, "403") {
+		if r.Verdict != NotChecked || !strings.Contains(r.Note.Text, "403") {
 			t.Errorf("%s: %s %s %v", r.ID, r.Verdict, r.Note, r.Findings)
 		}
 	}
@@ -196,7 +196,7 @@ func TestSilentAPI(t *testing.T) {
 		!strings.HasPrefix(ready.Findings[0].Text, want) {
 		t.Errorf("expected a failure that begins with %q: %+v", want, ready)
 	}
-	if endpoint := report.Results[1]; endpoint.Verdict != NotChecked || !strings.HasPrefix(endpoint.Note, "the Kubernetes API: ") {
+	if endpoint := report.Results[1]; endpoint.Verdict != NotChecked || !strings.HasPrefix(endpoint.Note.Text, "the Kubernetes API: ") {
 		t.Errorf("got %+v", endpoint)
 	}
 	if strings.Contains(report.Summary, "behind") {

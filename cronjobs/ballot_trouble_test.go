@@ -3,9 +3,11 @@ package cronjobs
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
@@ -29,8 +31,10 @@ func TestFleetShowsTroubleOfTheElection(t *testing.T) {
 		began := time.Now()
 		w.until("09:10:00")
 		got := n.of("c").Troubles
-		want := status.Trouble{Time: began, What: "election", Err: "another instance has the name a", Hint: "give each of them a name"}
-		if len(got) != status.MaxTroubles || got[0] != want {
+		want := status.Trouble{
+			Time: began, What: "election", Err: "another instance has the name a", Hint: advice.Prose("give each of them a name"),
+		}
+		if len(got) != status.MaxTroubles || !reflect.DeepEqual(got[0], want) {
 			t.Errorf("%d errors, the first is %+v, want %+v", len(got), got[0], want)
 		}
 		if newest, oldest := numbered(status.MaxTroubles-1).Error(), numbered(1).Error(); got[1].Err != newest || got[len(got)-1].Err != oldest {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/status"
@@ -107,7 +108,7 @@ func (c *cluster) updateCapture(state *captureState, complete time.Time, err, da
 	if !complete.IsZero() {
 		state.Complete = complete
 	}
-	state.Err, state.Hint = "", ""
+	state.Err, state.Hint = "", advice.Hint{}
 	state.failure = nil
 	state.Damage = ""
 	state.Refused = errors.Is(err, fail.ErrUsage)
@@ -190,7 +191,7 @@ func (c *cluster) notifyHoles(previous status.Cluster) {
 		c.send(notify.Event{
 			Kind:    notify.Notice,
 			Subject: notify.Backups,
-			Hint:    "etcdha snapshot list --history shows which moments can be restored",
+			Hint:    advice.Hintf("%s shows which moments can be restored", advice.Command("etcdha snapshot list --history")),
 			Text: fmt.Sprintf("%s: the change log in store %s has a hole of %s starting at %s UTC; that period cannot be restored",
 				c.config.Name, s.Name, status.Age(hole.Length()), status.Date(hole.Since)),
 		})

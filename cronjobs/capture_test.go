@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -55,7 +57,7 @@ func TestCaptureFollowsTheTerm(t *testing.T) {
 		ballot.give("b")
 		w.until("10:20:00")
 		standby, active := a.of("production").Captures, b.of("production").Captures
-		if standby[0] != (status.Capture{Store: "s3"}) || active[0].Complete.IsZero() {
+		if !reflect.DeepEqual(standby[0], status.Capture{Store: "s3"}) || active[0].Complete.IsZero() {
 			w.t.Errorf("the standby shows %+v, and the active instance %+v", standby, active)
 		}
 		if err := b.configure(func(f *config.File) { f.Clusters[0] = capturing(named("production", c.Jobs...), "far") }); err != nil {
@@ -91,8 +93,8 @@ func TestCaptureFailsAlone(t *testing.T) {
 		w.until("10:01:10")
 		d.has("10:00:00 buggy", "10:00:00 good", "10:00:00 locked", "10:00:30 buggy", "10:00:30 locked", "10:01:00 buggy", "10:01:00 locked")
 		c := n.of("production")
-		want := (status.Capture{Store: "locked", Err: "it locks its objects", Hint: "use another one", Refused: true})
-		if c.Captures[2] != want || c.Captures[1].Err != "" {
+		want := (status.Capture{Store: "locked", Err: "it locks its objects", Hint: advice.Prose("use another one"), Refused: true})
+		if !reflect.DeepEqual(c.Captures[2], want) || c.Captures[1].Err != "" {
 			w.t.Errorf("shown are %+v", c.Captures)
 		}
 		if len(c.Troubles) != 2 || !strings.Contains(c.Troubles[1].Err, "a bug") {

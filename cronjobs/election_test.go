@@ -264,7 +264,8 @@ func TestOnceUnderAlarm(t *testing.T) {
 			expect.ErrorIs(t, err, fail.ErrUnsafe)
 			expect.Equal(t, "error", fmt.Sprint(err), "cannot run the defrag job for cluster c: the job needs a lock in etcd, "+
 				"but etcd grants no locks while an alarm is active")
-			expect.Equal(t, "hint", fail.Hint(err), status.ByHand(jobname.Defrag)+"; etcdha alarm list shows how to clear the alarm")
+			want := status.ByHand(jobname.Defrag).Text + "; etcdha alarm list shows how to clear the alarm"
+			expect.Equal(t, "hint", fail.Hint(err).Text, want)
 			if waited := time.Since(begin); waited > election.DefaultLeaseDuration {
 				t.Errorf("it has waited for %s", waited)
 			}

@@ -63,9 +63,9 @@ func (c *cluster) logRun(r status.Record, isNew bool) {
 	case !r.Passed && !isNew:
 		log.Debug("a job still fails", "kind", r.Kind, "error", r.Error)
 	case r.Kind == status.KindPutOff:
-		log.Warn("a job was put off", "reason", r.Error, "hint", r.Hint)
+		log.Warn("a job was put off", "reason", r.Error, "hint", r.Advice())
 	case !r.Passed:
-		log.Error("a job has failed", "kind", r.Kind, "error", r.Error, "hint", r.Hint)
+		log.Error("a job has failed", "kind", r.Kind, "error", r.Error, "hint", r.Advice())
 	case r.Job.Traits().Watch:
 		log.Debug("a job was done", "summary", r.Summary)
 	default:
@@ -123,12 +123,12 @@ func (c *cluster) notifyRun(j *job, previousRun *status.Record, failing time.Tim
 	case !r.Passed && !failed:
 		j.notifiedSlot = r.Slot
 		e.Kind = notify.Failure
-		e.Error, e.Hint = r.Error, r.Hint
+		e.Error, e.Hint = r.Error, r.Advice()
 		e.Text = fmt.Sprintf("%s: %s failed: %s", e.Cluster, e.Job, r.Error)
 	case !r.Passed && r.Slot.Sub(j.notifiedSlot) >= reminderPeriod:
 		j.notifiedSlot = r.Slot
 		e.Kind = notify.Failure
-		e.Error, e.Hint = r.Error, r.Hint
+		e.Error, e.Hint = r.Error, r.Advice()
 		e.Text = fmt.Sprintf("%s: %s still fails: %s", e.Cluster, e.Job, r.Error)
 	default:
 		return false

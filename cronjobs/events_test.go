@@ -149,7 +149,7 @@ func TestNobodyIsActive(t *testing.T) {
 			"10:02:10 a recovery: d: a runs the jobs"})
 		failure := w.events[0]
 		expect.Equal(t, "error", failure.Error, "open ca.crt: no such file")
-		expect.Equal(t, "hint", failure.Hint, "mount it")
+		expect.Equal(t, "hint", failure.Hint.Text, "mount it")
 		expect.Equal(t, "cluster", failure.Cluster, "d")
 		expect.Equal(t, "job", failure.Job, "")
 		if since := w.events[4].Since.UTC().Format("2 15:04"); since != "10 09:30" {

@@ -13,7 +13,8 @@ import (
 // addAttempt returns the failure after one more failed attempt. before is nil at the first failed attempt, and is not modified.
 func addAttempt(before *status.Failure, err error, now time.Time) *status.Failure {
 	now = wallTime(now)
-	f := &status.Failure{First: now, Last: now, Kind: errorKind(err), Err: err.Error(), Hint: fail.Hint(err)}
+	hint := fail.Hint(err)
+	f := &status.Failure{First: now, Last: now, Kind: errorKind(err), Err: err.Error(), Hint: hint.Text, Commands: hint.Commands}
 	if before != nil && before.First.Before(now) { // the clock may have been set back
 		f.First = before.First
 	}

@@ -2,6 +2,7 @@ package cronjobs
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
@@ -31,7 +33,7 @@ func failsBetween(from, until string) func(context.Context, string, Run) (string
 func hintFor(c status.Cluster, text string) string {
 	for _, r := range status.Judge(c, time.Now()).Reasons {
 		if strings.HasPrefix(r.Text, text) {
-			return r.Hint
+			return r.Hint.Text
 		}
 	}
 	return ""
@@ -76,6 +78,38 @@ func TestAFailureStaysPublishedIfNoStoreTakesItsRecord(t *testing.T) {
 		elsewhere := status.Cluster{Observation: status.Observation{Failures: w.published("c")}}
 		expect.Equal(t, "hint in another process", hintFor(elsewhere, "snapshot failed 30 minutes ago: refused"), "check the key")
 	})
+}
+
+func TestCommandsOfAFailureReachAnotherProcess(t *testing.T) {
+	const command advice.Command = "etcdha snapshot save"
+	tell(t, "2026-03-10T08:50:00Z", func(w *world) {
+		w.do = func(context.Context, string, Run) (string, error) {
+			return "", fail.WithHint(errors.New("refused"), "run %s now", command)
+		}
+		job := w.job(jobname.Snapshot, "0 * * * *")
+		job.Deadline = time.Second
+		n := w.start("a", named("c", job))
+		defer n.stop()
+
+		w.until("09:30:00")
+
+		c := n.of("c")
+		record := throughJSON(t, c.Job(jobname.Snapshot).Last)
+		failure := throughJSON(t, w.published("c"))[0]
+		for name, hint := range map[string]advice.Hint{"record": record.Advice(), "failure": failure.AsJob().Last.Advice()} {
+			if !slices.Equal(hint.Commands, []advice.Command{command}) {
+				t.Errorf("the %s has the commands %q, want %q", name, hint.Commands, command)
+			}
+		}
+	})
+}
+
+// throughJSON returns a value as another process would read it.
+func throughJSON[T any](t *testing.T, value T) (read T) {
+	encoded, err := json.Marshal(value)
+	expect.NoError(t, err)
+	expect.NoError(t, json.Unmarshal(encoded, &read))
+	return read
 }
 
 func TestAnAttemptThatHangsFailsAtTheDeadline(t *testing.T) {

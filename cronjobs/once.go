@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/status"
@@ -103,7 +104,7 @@ func (c *cluster) stoppedError(j *job, started time.Time) error {
 
 	stopped := fmt.Sprintf("the run was stopped after %s, before it had succeeded", status.Age(c.o.Now().Sub(started)))
 	if f := j.failure; f != nil {
-		return fail.WithHint(fmt.Errorf("%s: %s", stopped, f.Err), "%s", f.Hint)
+		return fail.WithHint(fmt.Errorf("%s: %s", stopped, f.Err), "%s", f.Advice())
 	}
 	return fail.WithHint(errors.New(stopped), "if a time limit or the CronJob's next run has stopped it, give the job more time\n%s",
 		status.ByHand(j.Name))
@@ -226,7 +227,7 @@ func (c *cluster) alarmError(job jobname.Name) error {
 	return fail.WithHint(fail.Unsafef(
 		"cannot run the %s job for cluster %s: the job needs a lock in etcd, but etcd grants no locks while an alarm is active",
 		job, c.config.Name),
-		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
+		"%s; %s shows how to clear the alarm", status.ByHand(job), advice.Command("etcdha alarm list"))
 }
 
 // find looks up a cluster and a job by name in the configuration. It creates new runtime state for both.
@@ -268,7 +269,7 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	}
 	if locked && len(c.config.Capture) > 0 {
 		c.log.Warn("--once ignores the capture setting: changes between backups are not saved", "hint",
-			"run etcdha daemon without --once, or remove the capture setting from the configuration")
+			advice.Hintf("run %s without --once, or remove the capture setting from the configuration", advice.Command("etcdha daemon")))
 	}
 
 	err := t.load(ctx, j)

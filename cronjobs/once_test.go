@@ -161,7 +161,7 @@ func TestOnceFails(t *testing.T) {
 		n := w.node("job", named("c", job))
 		r, err := n.Once(context.Background(), "c", jobname.Verify)
 		expect.Equal(t, "error", fmt.Sprint(err), "refused")
-		expect.Equal(t, "hint", fail.Hint(err), "is it running?")
+		expect.Equal(t, "hint", fail.Hint(err).Text, "is it running?")
 		expect.Equal(t, "attempts", r.Attempts, 3)
 		expect.Equal(t, "error of the record", r.Error, "refused")
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by job, 3 tries, other: refused"})
@@ -182,7 +182,7 @@ func TestOnceWaitsForItsTurn(t *testing.T) {
 		}
 		b.give("a/once")
 		if _, err = n.Once(context.Background(), "c",
-			jobname.Prune); fail.Hint(err) != "instance a/once is currently running a job for this cluster" {
+			jobname.Prune); fail.Hint(err).Text != "instance a/once is currently running a job for this cluster" {
 			t.Errorf("Once: %v, hint %q", err, fail.Hint(err))
 		}
 		time.AfterFunc(time.Minute, func() { b.give("job") })
@@ -329,7 +329,7 @@ func TestOnceWithAMissingFile(t *testing.T) {
 		_, err := w.node("job", named("c", w.job(jobname.Snapshot, "0 * * * *"))).Once(context.Background(), "c", jobname.Snapshot)
 		expect.ErrorIs(t, err, fail.ErrUsage)
 		expect.Equal(t, "error", fmt.Sprint(err), "run snapshot of cluster c: open ca.crt: no such file")
-		expect.Equal(t, "hint", fail.Hint(err), "mount it")
+		expect.Equal(t, "hint", fail.Hint(err).Text, "mount it")
 		if waited := time.Since(begin); waited > 2*time.Second {
 			t.Errorf("it has waited for %s", waited)
 		}
@@ -389,7 +389,7 @@ func TestOnceBesideADaemon(t *testing.T) {
 		begin := time.Now()
 		_, err := n.Once(context.Background(), "c", jobname.Prune)
 		expect.Equal(t, "error", fmt.Sprint(err), "run prune of cluster c: a is active: the active daemon runs this job itself")
-		expect.Equal(t, "hint", fail.Hint(err), "while that daemon is active, "+status.ByHand(jobname.Prune))
+		expect.Equal(t, "hint", fail.Hint(err).Text, "while that daemon is active, "+status.ByHand(jobname.Prune).Text)
 		if took := time.Since(begin); took > 0 {
 			t.Errorf("Once refused after %s, want no wait", took)
 		}

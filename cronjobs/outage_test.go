@@ -193,7 +193,7 @@ func TestEmergencyBackupFails(t *testing.T) {
 		}
 		n := w.start("a", watched())
 		w.until("09:01:15")
-		if got := n.of("c").Troubles[0]; got.Err != "back up member m1: store is down" || got.Hint != "look after it" {
+		if got := n.of("c").Troubles[0]; got.Err != "back up member m1: store is down" || got.Hint.Text != "look after it" {
 			t.Errorf("trouble: %+v", got)
 		}
 		w.until("09:29:00")

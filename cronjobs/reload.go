@@ -86,7 +86,7 @@ func (d *Daemon) checkChanged(file *config.File) error {
 		}
 		group.Go(func() {
 			if err := d.checkCluster(file, wanted); err != nil {
-				errs[i] = &config.Error{File: file.Path, Line: wanted.Line, What: err.Error(), Fix: cmp.Or(fail.Hint(err),
+				errs[i] = &config.Error{File: file.Path, Line: wanted.Line, What: err.Error(), Fix: cmp.Or(fail.Hint(err).Text,
 					"the old configuration stays in use until you fix the error")}
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
@@ -113,9 +114,10 @@ func TestReloadKeepsObservationAndUnsavedRecords(t *testing.T) {
 		}
 		w.change(func() {
 			w.opens = nil
-			w.stores = []status.Store{{Name: "comes", Read: time.Now()}, {Name: "local"}, {Name: "s3", Err: "refused", Hint: "look"}}
+			w.stores = []status.Store{{Name: "comes", Read: time.Now()}, {Name: "local"},
+				{Name: "s3", Err: "refused", Hint: advice.Prose("look")}}
 		})
-		known[0].Read, known[2].Err, known[2].Hint = time.Now(), "refused", "look"
+		known[0].Read, known[2].Err, known[2].Hint = time.Now(), "refused", advice.Prose("look")
 		if err := n.configure(change); err != nil {
 			t.Fatal(err)
 		}
@@ -298,7 +300,7 @@ func TestOpenFails(t *testing.T) {
 		w.until("09:00:00")
 		broken := n.of("broken")
 		expect.Equal(t, "error", broken.Err, "open ca.crt: no such file")
-		expect.Equal(t, "hint", broken.Hint, "mount it")
+		expect.Equal(t, "hint", broken.Hint.Text, "mount it")
 		expect.Equal(t, "number of troubles", len(broken.Troubles), 1)
 		expect.Equal(t, "number of jobs", len(broken.Jobs), 2)
 		if len(broken.Stores) != 1 {

@@ -112,7 +112,9 @@ func (c *cluster) withResult(r status.Record, err error) status.Record {
 	r.Finished = wallTime(c.o.Now())
 	r.Passed = err == nil
 	if err != nil {
-		r.Error, r.Hint = err.Error(), fail.Hint(err)
+		hint := fail.Hint(err)
+		r.Error = err.Error()
+		r.Hint, r.Commands = hint.Text, hint.Commands
 		r.Kind = errorKind(err)
 	}
 	return r

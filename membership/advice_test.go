@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -96,7 +97,7 @@ func TestUpdateOfAMovedMemberIsAdvisedFirstOnlyIfAccepted(t *testing.T) {
 			if f.Code != finding.MemberMoved {
 				continue
 			}
-			isFirst := strings.HasPrefix(f.Remedy, "etcdha member update")
+			isFirst := strings.HasPrefix(f.Remedy.Text, "etcdha member update")
 			expect.Equal(t, state+"\nthe line comes first", isFirst, r.plan(update) == nil)
 		}
 	}
@@ -106,7 +107,8 @@ func followFindings(t *testing.T, state string) {
 	newReader(t, state).followStatusToHealth()
 
 	for _, f := range membership.Findings(newReader(t, state).observe()) {
-		for choice := range strings.SplitSeq(f.Remedy, "\nor ") {
+		expectCommandsListed(t, f.Remedy)
+		for choice := range strings.SplitSeq(f.Remedy.Text, "\nor ") {
 			r := newReader(t, state)
 			r.typeLines(choice)
 			r.followStatusToHealth()
@@ -123,13 +125,26 @@ func followRefusals(t *testing.T, state string) {
 			continue
 		}
 
+		expectCommandsListed(t, fail.Hint(refusal))
 		for _, hostsAreLost := range []bool{false, true} {
 			r := newReader(t, state)
-			r.story = []string{name, refusal.Error(), fail.Hint(refusal)}
-			r.followHint(fail.Hint(refusal), goals[name], hostsAreLost)
+			r.story = []string{name, refusal.Error(), fail.Hint(refusal).Text}
+			r.followHint(fail.Hint(refusal).Text, goals[name], hostsAreLost)
 		}
 	}
 }
+
+// expectCommandsListed checks that the prose of a hint hides no call of etcdha.
+func expectCommandsListed(t *testing.T, hint advice.Hint) {
+	t.Helper()
+	for _, part := range hint.Parts() {
+		if !part.IsCommand && callOfEtcdha.MatchString(part.Text) {
+			t.Errorf("the hint does not list the command in %q", part.Text)
+		}
+	}
+}
+
+var callOfEtcdha = regexp.MustCompile(`etcdha (alarm|audit|compact|host|member|recover|snapshot)\b`)
 
 // everyGoal returns the changes that a user may ask for, by their description.
 func everyGoal(o *membership.Observation) map[string]membership.Goal {
@@ -329,12 +344,12 @@ func (r *reader) followStatusToHealth() {
 		}
 
 		found := membership.Findings(o)
-		i := slices.IndexFunc(found, func(f membership.Finding) bool { return adviceLine.MatchString(f.Remedy) })
+		i := slices.IndexFunc(found, func(f membership.Finding) bool { return adviceLine.MatchString(f.Remedy.Text) })
 		switch {
 		case r.disarm(o):
 		case i >= 0:
 			r.story = append(r.story, found[i].Text)
-			choice, _, _ := strings.Cut(found[i].Remedy, "\nor ")
+			choice, _, _ := strings.Cut(found[i].Remedy.Text, "\nor ")
 			r.typeLines(choice)
 		case strings.Contains(r.c.String(), "lagging"):
 			r.c.Heal()

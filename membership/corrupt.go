@@ -3,7 +3,6 @@ package membership
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
@@ -120,7 +119,7 @@ func (o *Observation) uncomparedLeaderHazard(s Step) *Hazard {
 			leader.Label()),
 		Remedy: o.dataRemedy()}
 	if right := o.find(o.matchesMajority); right != nil {
-		h.Remedy = advice.MoveLeader(right.Label())
+		h.Remedy = advice.MoveLeader(right.Label()).Hint()
 	}
 
 	return h
@@ -160,7 +159,7 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 
 // dataCommand returns the next command to run when members may have different data. It returns "" if the data was compared
 // and the voters did not all agree, because members then have to be repaired first.
-func (o *Observation) dataCommand() string {
+func (o *Observation) dataCommand() advice.Command {
 	switch {
 	case o.allAgree():
 		return disarmAlarms
@@ -171,15 +170,15 @@ func (o *Observation) dataCommand() string {
 }
 
 // dataRemedy returns the remedy for members with different data. It lists the commands in the order in which they must run.
-func (o *Observation) dataRemedy() string {
+func (o *Observation) dataRemedy() advice.Hint {
 	if command := o.dataCommand(); command != "" {
-		return command
+		return command.Hint()
 	}
 
 	// Remove corrupt learners first, because etcd allows only one learner.
 	steps := removeCommands(o.filter(func(m *Member) bool { return m.Learner && o.isCorrupt(m) }))
 	if len(o.comparison.right) == 0 {
-		return strings.Join(append(steps, o.remedyWithoutMajority()), "; ")
+		return advice.Join("; ", append(steps, o.remedyWithoutMajority())...)
 	}
 
 	wrong := o.filter(func(m *Member) bool { return !m.Learner && o.isCorrupt(m) })
@@ -191,10 +190,10 @@ func (o *Observation) dataRemedy() string {
 	}
 
 	if o.Alarmed(Corrupt) {
-		steps = append(steps, "then "+disarmAlarms)
+		steps = append(steps, advice.Hintf("then %s", disarmAlarms))
 	}
 
-	return strings.Join(steps, "; ")
+	return advice.Join("; ", steps...)
 }
 
 // removeCommands returns the commands that remove the members.
@@ -202,10 +201,10 @@ func (o *Observation) dataRemedy() string {
 // Both removeCommands and replaceCommands suggest commands that change only the etcd membership, and leave the Kubernetes
 // nodes alone. During a CORRUPT alarm, etcdha cannot find out whether the members run on control-plane nodes. The alarm
 // also blocks the Kubernetes API, which is needed to add or remove a node.
-func removeCommands(members []*Member) []string {
-	var steps []string
+func removeCommands(members []*Member) []advice.Hint {
+	var steps []advice.Hint
 	for _, m := range members {
-		steps = append(steps, advice.ByHand.Remove(m.Label()))
+		steps = append(steps, advice.ByHand.Remove(m.Label()).Hint())
 	}
 	return steps
 }
@@ -215,37 +214,37 @@ func removeCommands(members []*Member) []string {
 //
 // If the cluster has a learner that is not corrupt, that learner stays and prevents adding any member. The commands then
 // only remove the voters.
-func (o *Observation) replaceCommands(voters []*Member) []string {
+func (o *Observation) replaceCommands(voters []*Member) []advice.Hint {
 	if len(voters) == 0 || o.has(func(m *Member) bool { return m.Learner && !o.isCorrupt(m) }) {
 		return removeCommands(voters)
 	}
 
 	last := voters[len(voters)-1]
-	step := advice.ByHand.Replace(last.Label())
+	step := advice.ByHand.Replace(last.Label()).Hint()
 	// If the corrupt voter is running, the user must stop it first. Once no alarm is active, it could become the leader
 	// and send its corrupt data to the new member.
 	if last.Status != nil {
-		step = fmt.Sprintf("stop %s, then: %s", last.Label(), step)
+		step = advice.Hintf("stop %s, then: %s", last.Label(), step)
 	}
 
 	return append(removeCommands(voters[:len(voters)-1]), step)
 }
 
-const compareAgain = "etcdha member status --hash"
+const compareAgain advice.Command = "etcdha member status --hash"
 
 // unknownRemedy returns the remedy for voters whose data could not be compared with the majority's data. The user must
 // deal with these uncompared voters before removing or replacing the corrupt voters, because the cluster depends on them
 // during that change.
-func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
-	renewed := strings.Join(append(removeCommands(wrong), o.replaceCommands(unknown)...), "; ")
+func (o *Observation) unknownRemedy(wrong, unknown []*Member) advice.Hint {
+	renewed := advice.Join("; ", slices.Concat(removeCommands(wrong), o.replaceCommands(unknown))...)
 	if stopped := unresponsive(unknown); len(stopped) > 0 {
-		return fmt.Sprintf("start %s, and check again. If you know that its data is corrupt: %s", labels(stopped, " and "), renewed)
+		return advice.Hintf("start %s, and check again. If you know that its data is corrupt: %s", labels(stopped, " and "), renewed)
 	}
-	return fmt.Sprintf("check again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
+	return advice.Hintf("check again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
 }
 
 // remedyWithoutMajority returns advice on how to find the corrupt voter when no majority is known to have the same data.
-func (o *Observation) remedyWithoutMajority() string {
+func (o *Observation) remedyWithoutMajority() advice.Hint {
 	missing := o.filter(func(m *Member) bool { return !m.Learner && o.comparison.asked[m.ID] == 0 })
 	if len(missing) == 0 {
 		return compareWithBackup
@@ -257,7 +256,7 @@ func (o *Observation) remedyWithoutMajority() string {
 		missing = stopped
 	}
 
-	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; or %s",
+	return advice.Hintf(first+" (its data may break the tie), then compare again: %s; or %s",
 		labels(missing, " and "), compareAgain, compareWithBackup)
 }
 
@@ -271,5 +270,6 @@ func (o *Observation) filter(matches func(*Member) bool) []*Member {
 	return slices.DeleteFunc(o.Listed(), func(m *Member) bool { return !matches(m) })
 }
 
-const compareWithBackup = "compare the members with an older backup: etcdha snapshot verify latest --live=all --store=URL; " +
-	"then remove the members that differ from the backup (with --force-unsafe REASON) before you add new members"
+var compareWithBackup = advice.Hintf("compare the members with an older backup: %s; "+
+	"then remove the members that differ from the backup (with --force-unsafe REASON) before you add new members",
+	advice.Command("etcdha snapshot verify latest --live=all --store=URL"))

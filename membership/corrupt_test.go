@@ -78,7 +78,7 @@ func TestCorruptMembers(t *testing.T) {
 				t.Errorf("%s, want %s", got, c.count)
 			}
 			f := o.AlarmFinding(o.Alarms[0])
-			if !begins(f.Text, c.text) || !begins(f.Remedy, c.remedy) {
+			if !begins(f.Text, c.text) || !begins(f.Remedy.Text, c.remedy) {
 				t.Errorf("%s\n-> %s\nwant %s\n-> %s", f.Text, f.Remedy, c.text, c.remedy)
 			}
 			if got, want := o.Outlived(o.Alarms[0]), c.remedy == "etcdha alarm disarm"; got != want {
@@ -103,10 +103,10 @@ func TestVoterWithoutHash(t *testing.T) {
 	const text = "etcd reported corruption. The voters that were compared agree, but m2 could not be compared: *"
 	const remedy = "check again: etcdha member status --hash; if m2 still cannot be compared: stop m2, then: " +
 		"etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"
-	if !begins(f.Text, text) || f.Remedy != remedy {
+	if !begins(f.Text, text) || f.Remedy.Text != remedy {
 		t.Errorf("%s\n-> %s", f.Text, f.Remedy)
 	}
-	follow(t, c, f.Remedy)
+	follow(t, c, f.Remedy.Text)
 }
 
 // hashless is a cluster in which one member computes no hash.
@@ -139,7 +139,7 @@ func TestCorruptionRemedies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := membershiptest.New(t, cluster)
 			o := lookFrom(t, c)
-			follow(t, c, o.AlarmFinding(o.Alarms[0]).Remedy)
+			follow(t, c, o.AlarmFinding(o.Alarms[0]).Remedy.Text)
 		})
 	}
 }
@@ -199,7 +199,7 @@ func TestNobodyIsCorruptBeforeTheComparison(t *testing.T) {
 	expect.Equal(t, "able voters", o.State().Count().Able, 3)
 	expect.Equal(t, "the alarm is outlived", o.Outlived(o.Alarms[0]), false)
 	expect.Contains(t, f.Text, "must be compared to find the corrupt")
-	expect.Equal(t, "remedy", f.Remedy, "etcdha member status --hash")
+	expect.Equal(t, "remedy", f.Remedy.Text, "etcdha member status --hash")
 }
 
 // Under a CORRUPT alarm, members with the right data are kept, whichever member the alarm names.

@@ -79,7 +79,7 @@ func TestDirectoryInUseIsNotMoved(t *testing.T) {
 	err = membership.MoveAside(dir, "abc")
 	expect.ErrorIs(t, err, fail.ErrUnsafe)
 	expect.Equal(t, "error", fmt.Sprint(err), "data directory "+dir+" is in use by a running etcd")
-	if fail.Hint(err) == "" {
+	if fail.Hint(err).IsZero() {
 		t.Errorf("got no hint with the error %v, want one", err)
 	}
 	if _, err := os.Stat(db); err != nil {
@@ -103,7 +103,7 @@ func TestMoveAsideOverwritesNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := membership.MoveAside(dir, "abc"); !errors.Is(err, fs.ErrExist) || fail.Hint(err) == "" {
+		if err := membership.MoveAside(dir, "abc"); !errors.Is(err, fs.ErrExist) || fail.Hint(err).IsZero() {
 			t.Errorf("%s: error %v, hint %q", name, err, fail.Hint(err))
 		}
 		after, err := os.Lstat(aside)

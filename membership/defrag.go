@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -111,7 +112,7 @@ func newDefrag(o DefragOptions) *defrag {
 	return d
 }
 
-func (d *defrag) Waiting(_ Step, why string) { d.warn("waiting: " + why) }
+func (d *defrag) Waiting(_ Step, why advice.Hint) { d.warn("waiting: " + why.Text) }
 
 func (d *defrag) warn(text string) {
 	if !d.warned[text] {

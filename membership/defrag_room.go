@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -12,7 +13,8 @@ import (
 // commitsToFree is how many commits it can take until etcd counts the pages that a compaction has freed.
 const commitsToFree = 2
 
-const defragRoomHint = "free up space on that disk, or enlarge it\nto make the copy smaller, remove the history first: etcdha compact"
+var defragRoomHint = advice.Hintf("free up space on that disk, or enlarge it\nto make the copy smaller, remove the history first: %s",
+	advice.Command("etcdha compact"))
 
 // checkRoom returns an unsafe error if m's disk is on this host, and has no room for the copy of the db that a
 // defragmentation writes. etcd would fill the disk, and exit when it needs its next WAL file.
@@ -43,5 +45,6 @@ func (d *defrag) checkRoom(ctx context.Context, m *Member) error {
 // that is reserved for etcd, because it replaces a larger file.
 func checkCopyFits(ctx context.Context, dir string, inUse int64) error {
 	need := inUse + inUse/10 // etcd leaves a tenth of each new page empty
-	return diskspace.Check(diskspace.With(ctx, diskspace.Urgent), dir, need, defragRoomHint)
+	err := diskspace.Check(diskspace.With(ctx, diskspace.Urgent), dir, need, "")
+	return fail.WithHint(err, "%s", defragRoomHint)
 }

@@ -150,7 +150,7 @@ func TestDefrag(t *testing.T) {
 			switch {
 			case c.refused == "" && err != nil:
 				t.Error(err)
-			case c.refused != "" && fail.Hint(err) == "":
+			case c.refused != "" && fail.Hint(err).IsZero():
 				t.Errorf("%v, want an error with a hint", err)
 			case c.refused != "" && (!errors.Is(err, fail.ErrUnsafe) || err.Error() != c.refused):
 				t.Errorf("%v (hint: %s), want %s", err, fail.Hint(err), c.refused)

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -79,7 +80,7 @@ func (c *EtcdClient) ConnWithin(ctx context.Context, endpoint string) (*grpc.Cli
 
 	conn, err := timer.Start(func() (*grpc.ClientConn, error) { return c.conn(context.WithoutCancel(ctx), endpoint) }).Wait(ctx, 0, nil)
 	if errors.Is(err, timer.ErrAbandoned) {
-		err = c.explain(ctx, endpoint, ctx.Err(), "")
+		err = c.explain(ctx, endpoint, ctx.Err(), advice.Hint{})
 	}
 	return conn, err
 }
@@ -183,7 +184,7 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 		c.dropToken(endpoint)
 	}
 	if err != nil {
-		return Status{}, c.explain(ctx, endpoint, err, "")
+		return Status{}, c.explain(ctx, endpoint, err, advice.Hint{})
 	}
 
 	latency := c.now().Sub(begin)
@@ -265,13 +266,13 @@ func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable 
 	if linearizable && c.isOld(endpoint) {
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
 		if err != nil && !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
-			return List{}, c.explain(ctx, endpoint, err, "")
+			return List{}, c.explain(ctx, endpoint, err, advice.Hint{})
 		}
 	}
 
 	r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
 	if err != nil {
-		return List{}, c.explain(ctx, endpoint, err, "")
+		return List{}, c.explain(ctx, endpoint, err, advice.Hint{})
 	}
 	if r.GetHeader().GetMemberId() == 0 {
 		return List{}, errProxy(endpoint)
@@ -300,7 +301,7 @@ func (c *EtcdClient) Hash(ctx context.Context, endpoint string, revision int64) 
 
 	r, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	if err != nil {
-		return Hash{}, c.explain(ctx, endpoint, err, "computing a hash requires etcd's root role")
+		return Hash{}, c.explain(ctx, endpoint, err, advice.Prose("computing a hash requires etcd's root role"))
 	}
 
 	if revision == 0 {

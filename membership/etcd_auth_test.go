@@ -48,7 +48,7 @@ func TestAuthentication(t *testing.T) {
 		"disarming an alarm requires etcd's root role": reader.Disarm(t.Context(), at,
 			membership.Alarm{MemberID: 1, Type: membership.NoSpace}),
 	} {
-		if !strings.Contains(fail.Hint(err), want) {
+		if !strings.Contains(fail.Hint(err).Text, want) {
 			t.Errorf("got the error %v with the hint %q, want the hint %q", err, fail.Hint(err), want)
 		}
 		expect.Omits(t, err, "hunter") // the password
@@ -114,7 +114,7 @@ func observeLearner(t *testing.T, c *throwaway.Cluster, root *membership.EtcdCli
 		t.Errorf("it was started at %s, and again at %s", began, again)
 	}
 	config.Endpoints = []string{m.ClientURL}
-	if _, err := connect(t, config).Status(t.Context(), m.ClientURL); !strings.Contains(fail.Hint(err), "add the endpoint of a voter") {
+	if _, err := connect(t, config).Status(t.Context(), m.ClientURL); !strings.Contains(fail.Hint(err).Text, "add the endpoint of a voter") {
 		t.Errorf("the learner alone: %v (hint: %s)", err, fail.Hint(err))
 	}
 

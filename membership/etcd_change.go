@@ -10,13 +10,14 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-const (
-	changeRoleHint = "membership changes require etcd's root role"
-	defragRoleHint = "defragmentation requires etcd's root role"
+var (
+	changeRoleHint = advice.Prose("membership changes require etcd's root role")
+	defragRoleHint = advice.Prose("defragmentation requires etcd's root role")
 )
 
 // Change implements [Changer]. It sends the request at most once, because etcd's client only retries requests that
@@ -110,7 +111,7 @@ func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) e
 		MemberID: uint64(alarm.MemberID),
 		Alarm:    pb.AlarmType(kind),
 	})
-	return c.explain(ctx, endpoint, err, "disarming an alarm requires etcd's root role")
+	return c.explain(ctx, endpoint, err, advice.Prose("disarming an alarm requires etcd's root role"))
 }
 
 // refusals maps the errors of the etcd server to this package's sentinel errors.
@@ -128,10 +129,12 @@ var refusals = []struct{ server, ours error }{
 	{rpctypes.ErrCorrupt, ErrAlarmed},
 }
 
+var errPermissionDenied = errors.New("permission denied for this etcd user")
+
 // explain turns the error of a failed request into a short error for the user. If etcd refused the request, the result
 // wraps the matching sentinel error. If permission was denied, the error gets the text in the role argument as a hint for
 // the user.
-func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, role string) error {
+func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, role advice.Hint) error {
 	if err == nil {
 		return nil
 	}
@@ -143,8 +146,8 @@ func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, ro
 		}
 	}
 
-	if errors.Is(serverErr, rpctypes.ErrPermissionDenied) && role != "" {
-		return fail.WithHint(fmt.Errorf("%s: permission denied for this etcd user", endpoint), "%s", role)
+	if errors.Is(serverErr, rpctypes.ErrPermissionDenied) && !role.IsZero() {
+		return fail.WithHint(fmt.Errorf("%s: %w", endpoint, errPermissionDenied), "%s", role)
 	}
 
 	return c.config.Diagnose(ctx, endpoint, err)

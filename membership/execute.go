@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -84,8 +85,8 @@ type Reporter interface {
 	Doing(p Planned)
 
 	// Waiting is called with the reason for a wait, before each new observation. Observations are one second apart, or
-	// more if members do not answer. Any lines after the first line of the reason are instructions for the operator.
-	Waiting(s Step, why string)
+	// more if members do not answer. Any lines after the first line of the reason are commands for the operator.
+	Waiting(s Step, why advice.Hint)
 
 	// Done is called after a step, with the observation that shows its effect.
 	Done(p Planned, o *Observation)
@@ -95,7 +96,7 @@ type nopReporter struct{}
 
 func (nopReporter) Observed(*Observation, []Planned) {}
 func (nopReporter) Doing(Planned)                    {}
-func (nopReporter) Waiting(Step, string)             {}
+func (nopReporter) Waiting(Step, advice.Hint)        {}
 func (nopReporter) Done(Planned, *Observation)       {}
 
 // Run takes the remaining steps to the goal. It returns the last observation, even if it also returns an error.
@@ -153,8 +154,8 @@ type run struct {
 	reported   []Step // the remaining steps of the plan that was last shown to the user
 	changed    bool   // the latest plan differs from the reported plan
 	approved   map[quorum.ID]bool
-	notes      []string // notes on the goal, shown until the first step is done
-	lock       Lock     // nil if an alarm prevents locking
+	notes      []advice.Hint // notes on the goal, shown until the first step is done
+	lock       Lock          // nil if an alarm prevents locking
 	joinWait   *joinWait
 	attempt    attempt
 	refused    attempt                // the step that is currently refused, and since when
@@ -218,7 +219,7 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 	if refusal := p.Refused(); refusal == nil {
 		r.refused = attempt{}
 	} else if !r.refusalPersists(p.Step) {
-		r.Reporter.Waiting(p.Step, refusal.Error())
+		r.Reporter.Waiting(p.Step, advice.Prose(refusal.Error()))
 		return plan, r.Sleep(ctx, retryInterval)
 	}
 	if err := r.permit(p); err != nil {
@@ -242,7 +243,7 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 	}
 
 	if warning := r.withdrawal.warning; warning != "" {
-		p.Warnings = append(p.Warnings, warning)
+		p.Warnings = append(p.Warnings, advice.Prose(warning))
 	}
 	return plan, r.take(ctx, p)
 }
@@ -290,7 +291,9 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 	}
 
 	if r.notes == nil {
-		r.notes = Notes(r.goal, o)
+		for _, note := range Notes(r.goal, o) {
+			r.notes = append(r.notes, advice.Prose(note))
+		}
 	}
 	if g, ok := r.goal.(goal); ok {
 		r.goal, err = g.resolved(o)
@@ -349,12 +352,12 @@ func (r *run) annotate(plan []Planned) {
 
 		if r.PromotesOnOldEtcd && p.Step.Kind == quorum.Promote && r.last.has((*Member).forgetsPromotions) {
 			p.Warnings = append(p.Warnings,
-				"with this etcd version, the promoted member can become a learner again after an upgrade to 3.6. Upgrade to "+
-					ReleaseBefore36+" or later before upgrading to 3.6")
+				advice.Hintf("with this etcd version, the promoted member can become a learner again after an upgrade to 3.6. "+
+					"Upgrade to %s or later before upgrading to 3.6", ReleaseBefore36))
 		}
 
 		if err := p.Refused(); err != nil && r.ForceUnsafe != "" {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("UNSAFE, and forced (%s): %v", r.ForceUnsafe, err))
+			p.Warnings = append(p.Warnings, advice.Hintf("UNSAFE, and forced (%s): %v", r.ForceUnsafe, err))
 		}
 	}
 }

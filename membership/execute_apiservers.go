@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -35,7 +36,7 @@ type StillUsed struct {
 
 	// Type lists the commands that the operator must type, in order, to change the apiservers' server lists if no etcdha
 	// agent does so automatically. Each command ends with a shell comment that names the host to run it on.
-	Type []string
+	Type []advice.Command
 }
 
 func (e *StillUsed) Error() string {
@@ -44,12 +45,21 @@ func (e *StillUsed) Error() string {
 
 // hint returns advice for when the apiservers do not confirm in time. The operator must change the apiservers' server
 // lists while the etcdha command is waiting, because the members are marked for removal only while that command runs.
-func (e *StillUsed) hint() string {
+func (e *StillUsed) hint() advice.Hint {
 	if len(e.Type) == 0 {
-		return "on each of these hosts, run etcdha apiserver show to see which etcd servers are in use. " +
-			"To continue without waiting for a host, pass --unconfirmed HOST"
+		return advice.Hintf("on each of these hosts, run %s to see which etcd servers are in use. "+
+			"To continue without waiting for a host, pass --unconfirmed HOST", advice.Command("etcdha apiserver show"))
 	}
-	return "repeat the command, and while it waits, run:\n" + strings.Join(e.Type, "\n")
+	return e.commandsAfter("repeat the command, and while it waits, run:")
+}
+
+// commandsAfter returns a line of prose, followed by a line for each command that the operator must type.
+func (e *StillUsed) commandsAfter(prose string) advice.Hint {
+	lines := advice.Prose(prose)
+	for _, command := range e.Type {
+		lines = advice.Lines(lines, command.Hint())
+	}
+	return lines
 }
 
 // withdrawal tracks a run's requests that the kube-apiservers stop using members.
@@ -112,7 +122,7 @@ func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
 		return false, fmt.Errorf("cannot prepare the removal of %s: %w", removal.Name, err)
 	}
 
-	r.Reporter.Waiting(removal, err.Error())
+	r.Reporter.Waiting(removal, advice.Prose(err.Error()))
 	return false, r.Sleep(ctx, retryInterval)
 }
 
@@ -176,7 +186,7 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 		return fail.WithHint(fmt.Errorf("%s: after %s, %w", s, r.Wait, used), "%s", used.hint())
 	}
 
-	r.Reporter.Waiting(s, strings.Join(append([]string{used.Error()}, used.Type...), "\n"))
+	r.Reporter.Waiting(s, used.commandsAfter(used.Error()))
 	if err := r.Sleep(ctx, retryInterval); err != nil {
 		return fmt.Errorf("%s: interrupted while waiting for kube-apiservers to stop using the member: %w", s, err)
 	}
@@ -192,7 +202,7 @@ func (r *run) skipWithdrawal(s Step) (bool, error) {
 		return false,
 			fail.WithHint(fail.Unsafef("%s: etcdha cannot tell kube-apiservers to stop using this member. That requires a write to etcd, "+
 				"and etcd refuses that write while an alarm is active", s),
-				clearAlarmHint)
+				"%s", clearAlarmHint)
 	}
 
 	r.withdrawal.warning = "an alarm is active, so the kube-apiservers cannot be notified. Continuing, because the member is already unhealthy"

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
@@ -20,7 +21,7 @@ import (
 type hosts struct {
 	c       *membershiptest.Cluster
 	follows map[string]time.Duration // by host: time after the announcement; 0: never
-	types   []string                 // what the operator has to type
+	types   []advice.Command         // what the operator has to type
 	fails   []error                  // of the next calls
 	takes   time.Duration            // duration of the next call
 
@@ -176,7 +177,7 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	h := &hosts{
 		c: c, follows: map[string]time.Duration{"cp-1": 40 * time.Second, "192.0.2.22": 0},
-		types: []string{"etcdha apiserver rewire --from-members  # on 192.0.2.22"},
+		types: []advice.Command{"etcdha apiserver rewire --from-members  # on 192.0.2.22"},
 	}
 	op := newOperator(c, c)
 	op.Apiservers, op.Wait = h, time.Minute
@@ -194,7 +195,7 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 		t.Errorf("got the error %v, want one that is not ErrUnsafe", err)
 	}
 	hint := fail.Hint(err)
-	if hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
+	if hint.Text != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
 		t.Errorf("hint %q", hint)
 	}
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
@@ -44,7 +45,7 @@ func (f *fate) moment() {
 	}
 }
 
-func (f *fate) Waiting(s membership.Step, why string) {
+func (f *fate) Waiting(s membership.Step, why advice.Hint) {
 	f.operator.Waiting(s, why)
 	f.moment()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -41,7 +42,7 @@ func (r *run) ensureLock(ctx context.Context, next Step) error {
 		case other && r.Now().Sub(began) >= LockWait:
 			return fail.WithHint(fmt.Errorf("lock the membership: %w", err), "repeat the command when the other operation has finished")
 		case other:
-			r.Reporter.Waiting(next, locked.Error())
+			r.Reporter.Waiting(next, advice.Prose(locked.Error()))
 		}
 
 		if err := r.Sleep(ctx, retryInterval); err != nil {

@@ -215,7 +215,7 @@ func TestNoLockForAnAlarmThatIsNotSeen(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	_, err := newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.Remove("m3"))
 	expect.ErrorIs(t, err, fail.ErrUnsafe)
-	expect.Equal(t, "hint", fail.Hint(err), "clear the alarm first. To see it, run etcdha alarm list")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "clear the alarm first. To see it, run etcdha alarm list")
 	expect.Equal(t, "changes", c.Changes(), nil)
 	_, err = newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.MoveLeader("m3"))
 	if err != nil {

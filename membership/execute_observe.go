@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -77,7 +78,7 @@ func (r *run) pin(o *Observation) error {
 			if slices.Contains(r.Endpoints, f.Endpoint) {
 				return fail.WithHint(fail.Usagef("the endpoints belong to two clusters: %s is in cluster %x, and others are in cluster %x", f.Endpoint,
 					f.ClusterID, o.ClusterID),
-					"pass the endpoints of only one cluster. etcdha member status shows which endpoints belong together")
+					"pass the endpoints of only one cluster. %s shows which endpoints belong together", memberStatus)
 			}
 		}
 	}
@@ -119,7 +120,7 @@ func (r *run) reportWaiting(why string) {
 	if len(r.reported) > 0 {
 		s = r.reported[0]
 	}
-	r.Reporter.Waiting(s, why)
+	r.Reporter.Waiting(s, advice.Prose(why))
 }
 
 // endpoints returns the configured endpoints, plus the members' endpoints from the last observation. The configured

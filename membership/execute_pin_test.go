@@ -98,7 +98,7 @@ func TestOnlyAnotherClusterAnswers(t *testing.T) {
 		" belongs to another cluster, with id beef"
 	expect.ErrorIs(t, err, fail.ErrUnsafe)
 	expect.Equal(t, "error", fmt.Sprint(err), want)
-	if fail.Hint(err) == "" {
+	if fail.Hint(err).IsZero() {
 		t.Errorf("got no hint with the error %v, want one", err)
 	}
 }
@@ -131,7 +131,7 @@ func TestTwoClustersOfOneID(t *testing.T) {
 				"The member list of https://192.0.2.2:2379 differs: m2 is only in that list; m3 is only in that list"
 			expect.ErrorIs(t, err, fail.ErrUnsafe)
 			expect.Equal(t, "error", fmt.Sprint(err), want)
-			if fail.Hint(err) == "" {
+			if fail.Hint(err).IsZero() {
 				t.Errorf("got no hint with the error %v, want one", err)
 			}
 			expect.Equal(t, "changes", c.Changes(), nil)

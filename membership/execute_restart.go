@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -148,7 +149,7 @@ func (o *Observation) refuseUntilRestart(plan []Planned, m *Member) {
 			plan[i].Hazard = &Hazard{
 				Step: s, Member: m.ID,
 				Text:   fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted with them", m.Label()),
-				Remedy: restartCommand(m.Label(), m.PeerURLs) + "\nthen repeat this command to continue\n" + outOfReach,
+				Remedy: advice.Hintf("%s\nthen repeat this command to continue\n%s", restartCommand(m.Label(), m.PeerURLs), outOfReach),
 			}
 			return
 		}
@@ -175,7 +176,7 @@ func (o *Observation) refuseUpdatesBesideClosedPorts(plan []Planned) {
 }
 
 // restartCommand returns the command that restarts a member with new peer URLs.
-func restartCommand(name string, peerURLs []string) string {
+func restartCommand(name string, peerURLs []string) advice.Command {
 	return installer.Set(name, peerSettings(peerURLs)...)
 }
 

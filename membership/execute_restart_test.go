@@ -36,7 +36,7 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 			": "+name+" has new peer URLs, but does not appear to have restarted with them") {
 			t.Fatalf("after the update of %s: error %v", name, err)
 		}
-		if hint := fail.Hint(err); !strings.HasPrefix(hint,
+		if hint := fail.Hint(err).Text; !strings.HasPrefix(hint,
 			"etcdha member restart "+name+" --ssh --set listen-peer-urls=") || !strings.Contains(hint, "then repeat this command") {
 			t.Errorf("hint %q", hint)
 		}

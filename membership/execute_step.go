@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -91,7 +92,7 @@ func (r *run) waitForEffect(ctx context.Context, s Step, changeErr error) (*Obse
 			continue
 		}
 
-		r.Reporter.Waiting(s, "the cluster does not show the change yet")
+		r.Reporter.Waiting(s, advice.Prose("the cluster does not show the change yet"))
 		if err := r.Sleep(ctx, retryInterval); err != nil {
 			return nil, false, fmt.Errorf("interrupted while waiting for step %q to take effect: %w", s, err)
 		}
@@ -115,7 +116,7 @@ func (r *run) waitToRetry(ctx context.Context, cause error) error {
 		return fmt.Errorf("%s: %w", s, cause)
 	}
 
-	r.Reporter.Waiting(s, cause.Error())
+	r.Reporter.Waiting(s, advice.Prose(cause.Error()))
 	retry := retryInterval
 	if errors.Is(cause, ErrUnhealthy) { // etcd returns this error for 5 seconds after each join
 		retry = retryInterval / 4

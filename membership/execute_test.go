@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
@@ -60,7 +61,7 @@ func (op *operator) Doing(p membership.Planned) {
 	}
 }
 
-func (op *operator) Waiting(s membership.Step, why string) { op.tell("waiting to %s: %s", s, why) }
+func (op *operator) Waiting(s membership.Step, why advice.Hint) { op.tell("waiting to %s: %s", s, why) }
 
 func (op *operator) Done(p membership.Planned, o *membership.Observation) {
 	op.tell("done %s: %s", p.Step, o.State().Count())
@@ -160,7 +161,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
 			"remove m3: no leader is responding, so the state of the 4 voters is unknown (quorum is 3)",
-			installer.Commands{}.NoQuorum(),
+			installer.Commands{}.NoQuorum().Text,
 		},
 		{
 			threeVoters + "\nm4 learner stopped", membership.Promote("m4"),
@@ -208,7 +209,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 			t.Errorf("%s: %v, changes %q", s.cluster, err, c.Changes())
 			continue
 		}
-		if err.Error() != s.err || fail.Hint(err) != s.hint {
+		if err.Error() != s.err || fail.Hint(err).Text != s.hint {
 			t.Errorf("error %q\nwant  %q\nhint  %q\nwant  %q", err, s.err, fail.Hint(err), s.hint)
 		}
 		_, refusal := errors.AsType[*quorum.Refusal](err)

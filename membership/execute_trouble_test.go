@@ -105,7 +105,7 @@ func TestANewMemberThatDoesNotCatchUpStays(t *testing.T) {
 	op.Wait = time.Minute
 	_, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
 	expect.Equal(t, "error", fmt.Sprint(err), "stopped waiting for m4 after 1m0s: it is about 5000 entries behind the leader")
-	if fail.Hint(err) == "" {
+	if fail.Hint(err).IsZero() {
 		t.Errorf("got no hint with the error %v, want one", err)
 	}
 	clusterIs(t, c, "m1 voter leader, m2 voter, m3 voter, m4 learner lagging")
@@ -285,7 +285,7 @@ func TestNoHealthyVoterIsRemovedWhileAnotherIsDown(t *testing.T) {
 			if want := ": the voter " + s.dies + " does not answer"; !strings.HasSuffix(fmt.Sprint(err), want) {
 				t.Errorf("got the error %v, want the suffix %q", err, want)
 			}
-			expect.Equal(t, "hint", fail.Hint(err), s.hint)
+			expect.Equal(t, "hint", fail.Hint(err).Text, s.hint)
 			expect.Equal(t, "changes", c.Changes(), s.changes)
 		})
 	}
@@ -313,7 +313,7 @@ func TestRefusalIsCheckedAgain(t *testing.T) {
 			}
 			expect.ErrorIs(t, err, fail.ErrUnsafe)
 			expect.Equal(t, "error", fmt.Sprint(err), "add a learner: the voter m3 does not answer")
-			if fail.Hint(err) == "" {
+			if fail.Hint(err).IsZero() {
 				t.Errorf("got no hint with the error %v, want one", err)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -49,7 +50,7 @@ func (r *run) waitForJoin(ctx context.Context, p Planned) error {
 	if hasFailed && !errors.Is(m.Err, etcdclient.ErrSearching) {
 		why = timer.Reason("its etcd does not serve yet", m.Err, r.Now().Sub(r.joinWait.since))
 	}
-	r.Reporter.Waiting(p.Step, why)
+	r.Reporter.Waiting(p.Step, advice.Prose(why))
 
 	if err := r.Sleep(ctx, retryInterval); err != nil {
 		return fmt.Errorf("wait for %s: %w", p.Step.Name, err)

@@ -108,7 +108,7 @@ func TestAReplacementThatIsBehindIsNotReplaced(t *testing.T) {
 	if want := "stopped waiting for m3 after 10m0s: "; !strings.HasPrefix(fmt.Sprint(err), want) {
 		t.Errorf("got the error %v, want the prefix %q", err, want)
 	}
-	expect.Equal(t, "hint", fail.Hint(err), "to rebuild the member from scratch, stop its etcd and repeat the command")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "to rebuild the member from scratch, stop its etcd and repeat the command")
 	expect.Equal(t, "changes", c.Changes(), nil)
 }
 
@@ -142,7 +142,7 @@ func TestAnAlarmStopsTheStepThatNeedsALock(t *testing.T) {
 		want := []string{"remove m3", "add m4", "promote m4", "add m5", "promote m5"}
 		if disarmed {
 			want = append(want, "remove m2")
-		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first. To see it, run etcdha alarm list" {
+		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err).Text != "clear the alarm first. To see it, run etcdha alarm list" {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 		expect.Equal(t, "changes", c.Changes(), want)

@@ -12,6 +12,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
+const memberStatus advice.Command = "etcdha member status"
+
 // Severity is the severity of a finding.
 type Severity string
 
@@ -26,14 +28,14 @@ func (s Severity) rank() int { return slices.Index([]Severity{Critical, Warning,
 
 // A Finding is a problem or a notable fact about a cluster.
 type Finding struct {
-	Severity Severity `json:"severity"`
-	Code     string   `json:"code"`             // stable identifier for scripts, such as member-down
-	Member   string   `json:"member,omitempty"` // the member concerned
-	Text     string   `json:"text"`
-	Remedy   string   `json:"remedy,omitempty"` // what to do, often a command
+	Severity Severity    `json:"severity"`
+	Code     string      `json:"code"`             // stable identifier for scripts, such as member-down
+	Member   string      `json:"member,omitempty"` // the member concerned
+	Text     string      `json:"text"`
+	Remedy   advice.Hint `json:"remedy,omitzero"` // what to do, often a command
 
 	// Command is set if the whole remedy is a single etcdha command that can be run as is, without choices or placeholders.
-	Command string `json:"-"`
+	Command advice.Command `json:"-"`
 
 	// ByChoice means that the finding stems from the cluster's setup, such as having only one voter, and not from a failure.
 	ByChoice bool `json:"-"`
@@ -81,8 +83,8 @@ func findQuorum(o *Observation) []Finding {
 	case o.IsBusy():
 		return []Finding{{Severity: Critical, Code: finding.QuorumLost,
 			Text: "a majority of the voters follows a leader, but the cluster does not answer in time",
-			Remedy: "etcd may be busy, as with a large deletion, or its disk may be slow. Restore nothing; " +
-				"wait a minute, and look again: etcdha member status\n" + o.logAdvice()}}
+			Remedy: advice.Hintf("etcd may be busy, as with a large deletion, or its disk may be slow. Restore nothing; "+
+				"wait a minute, and look again: %s\n%s", memberStatus, o.logAdvice())}}
 	case !o.HasQuorum:
 		return append(noLeaderYet(o), quorumLost(o)...)
 	case o.hasConflictingData():
@@ -92,10 +94,10 @@ func findQuorum(o *Observation) []Finding {
 		return []Finding{{Severity: Warning, Code: finding.QuorumNotSeen,
 			Text: fmt.Sprintf("the cluster has quorum, but only %d of %d voters look healthy from this host (quorum is %d)", count.Able,
 				count.Voters, count.Quorum()),
-			Remedy: "wait until the other voters have caught up, or run " + installer.AskElsewhere}}
+			Remedy: advice.Hintf("wait until the other voters have caught up, or run %s", installer.AskElsewhere)}}
 	case count.Voters == 1:
 		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Text: "etcd has only one voter. If it fails, the cluster stops",
-			Remedy: auditFirst + o.toleranceRemedy(count), ByChoice: true}}
+			Remedy: advice.Lines(auditFirst, o.toleranceRemedy(count)), ByChoice: true}}
 	case count.Tolerates() == 0:
 		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Involves: o.failedVoters(),
 			Text: o.atLimitText(count), Remedy: o.toleranceRemedy(count)}}
@@ -137,12 +139,12 @@ func noLeaderYet(o *Observation) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: Critical, Code: finding.QuorumNoLeader, Text: "a majority of the voters answers, but has no leader yet",
-		Remedy: installer.CheckPeers + "\nafter a partition, wait a moment for the election, and look again: etcdha member status"}}
+		Remedy: advice.Hintf("%s\nafter a partition, wait a moment for the election, and look again: %s", installer.CheckPeers, memberStatus)}}
 }
 
 // auditFirst is a line of advice that is shown before the advice to add a member to a single-voter cluster. Other members
 // may exist already, if the observed voter has split off from them into a separate cluster.
-const auditFirst = "if you expected more members, first look for them: etcdha audit\n"
+var auditFirst = advice.Hintf("if you expected more members, first look for them: %s", advice.Command("etcdha audit"))
 
 // quorumLost returns the finding for a lost quorum. It lists the members that still answer, ordered by newest raft log.
 func quorumLost(o *Observation) []Finding {
@@ -176,14 +178,21 @@ func quorumLost(o *Observation) []Finding {
 	f.Text = fmt.Sprintf("quorum is lost: too few of the %d voters can reach each other. You can recover from these members, newest first: "+
 		"%s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
 
-	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency --endpoints=" + left[0].Endpoint + "\n" +
-		"2. " + installer.QuorumHint(o.commands.Recover()) + "\n" +
-		"docs/restore.md explains how to restore without ssh"
+	f.Remedy = advice.Lines(
+		advice.Hintf("1. back up the surviving members, newest first: %s", emergencySave(left[0].Endpoint)),
+		advice.Hintf("2. %s", installer.QuorumHint(o.commands.Recover())),
+		advice.Prose("docs/restore.md explains how to restore without ssh"),
+	)
 	if !o.isElecting() && !o.hasConflictingData() {
-		f.Remedy = advice.StartMajority + ". Otherwise:\n" + f.Remedy
+		f.Remedy = advice.Hintf("%s. Otherwise:\n%s", advice.StartMajority, f.Remedy)
 	}
 
 	return []Finding{f}
+}
+
+// emergencySave returns the command that saves the data of one member, even without quorum.
+func emergencySave(endpoint string) advice.Command {
+	return advice.Command("etcdha snapshot save FILE --emergency --endpoints=" + endpoint)
 }
 
 // findLists returns a finding for each member whose own member list differs from the cluster's.
@@ -194,10 +203,10 @@ func findLists(o *Observation) []Finding {
 	}
 
 	severity := Warning
-	remedy := "if a member is only lagging, it will receive the current list. Check again: etcdha member status"
+	remedy := advice.Hintf("if a member is only lagging, it will receive the current list. Check again: %s", memberStatus)
 	if !o.HasQuorum {
 		severity = Critical
-		remedy = "do not add or remove members. First back up each surviving member: etcdha snapshot save FILE --emergency --endpoints=URL"
+		remedy = advice.Hintf("do not add or remove members. First back up each surviving member: %s", emergencySave(advice.AnyURL))
 	}
 
 	var found []Finding

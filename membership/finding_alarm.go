@@ -7,11 +7,12 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-const disarmAlarms = "etcdha alarm disarm"
+const disarmAlarms advice.Command = "etcdha alarm disarm"
 
 // findAlarms returns a finding for each alarm.
 func findAlarms(o *Observation) []Finding {
@@ -19,7 +20,7 @@ func findAlarms(o *Observation) []Finding {
 	for _, a := range o.Alarms {
 		f := o.explainAlarm(a)
 		o.postponeWithoutQuorum(&f)
-		if !slices.Contains(found, f) {
+		if !slices.ContainsFunc(found, func(other Finding) bool { return other.Text == f.Text }) {
 			found = append(found, f)
 		}
 	}
@@ -62,7 +63,8 @@ func (o *Observation) explainAlarm(a Alarm) Finding {
 		f.setCommand(disarmAlarms)
 	case a.Type == NoSpace:
 		f.Text = fmt.Sprintf("the db on %s has reached its quota: the cluster accepts no writes", label)
-		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\n" + o.commands.StillFull() + o.commands.NeverCompacted()
+		freeAndDisarm := advice.Commandf("%s && %s", installer.FreeSpace, disarmAlarms)
+		f.Remedy = advice.Hintf("%s\n%s%s", freeAndDisarm, o.commands.StillFull(), o.commands.NeverCompacted())
 	default:
 		f.Text = fmt.Sprintf("%s has raised the alarm %s", label, a.Type)
 		f.Remedy = o.logAdvice()

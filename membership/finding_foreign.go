@@ -33,7 +33,9 @@ func (o *Observation) Revision() int64 {
 	return 0
 }
 
-func (o *Observation) stopAdvice() string { return "on its host: " + o.commands.Stop() }
+func (o *Observation) stopAdvice() advice.Hint {
+	return advice.Hintf("on its host: %s", o.commands.Stop())
+}
 
 // findForeignServers returns findings for servers that belong to another cluster, have a different history, or run
 // although they were removed.
@@ -45,7 +47,7 @@ func findForeignServers(o *Observation) []Finding {
 
 	if o.Conflict != "" {
 		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
-			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopAdvice()}
+			Remedy: advice.Hintf("stop the etcd that was started with its old flags on an empty disk, and replace that member\n%s", o.stopAdvice())}
 		if m := o.find(hasForeignServer); m != nil {
 			f.Member = m.Label()
 			f.Remedy = o.rebuildRemedy(m)
@@ -66,7 +68,7 @@ func findForeignServers(o *Observation) []Finding {
 		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.hasConflictingData() {
 			found = append(found, Finding{Severity: Warning, Code: finding.Ghost, Member: m.Label(),
 				Text:   fmt.Sprintf("%s is still running at %s, but is no longer a member", m.Label(), m.Endpoint),
-				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + o.stopAdvice()})
+				Remedy: advice.Hintf("stop its etcd, and remove its URL from your clients' endpoint lists\n%s", o.stopAdvice())})
 		}
 	}
 
@@ -80,8 +82,10 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 	found := Finding{Severity: Critical, Code: finding.OtherCluster,
 		Text: fmt.Sprintf("%s belongs to another cluster, %x, with revision %d in raft term %d. This cluster is %x", f.Endpoint,
 			f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
-		Remedy: "pass the endpoints of only one cluster. If an etcd with old flags and an empty disk bootstrapped the other cluster, " +
-			"stop that etcd. To count the other cluster's keys: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
+		Remedy: advice.Hintf("pass the endpoints of only one cluster. "+
+			"If an etcd with old flags and an empty disk bootstrapped the other cluster, stop that etcd. "+
+			"To count the other cluster's keys: %s",
+			advice.Command("etcdctl get / --prefix --count-only -w fields --endpoints="+f.Endpoint))}
 	if newest == nil {
 		return found
 	}
@@ -101,29 +105,30 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 }
 
 // rebuildRemedy returns the remedy for a member that runs with other data than the cluster's.
-func (o *Observation) rebuildRemedy(m *Member) string {
+func (o *Observation) rebuildRemedy(m *Member) advice.Hint {
 	if o.commands.InPods() {
-		return "replace the pod of " + m.Label() + ", and delete its volume"
+		return advice.Hintf("replace the pod of %s, and delete its volume", m.Label())
 	}
 
-	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopAdvice())
+	remedy := advice.Hintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopAdvice())
 	if o.HasQuorum {
 		// The user must move the data aside by hand, because etcdha's --ssh mode refuses a host with another cluster's
 		// data.
-		remedy += "\nset its data aside there: etcdha host set-aside"
-		remedy += "\nthen, on the host of another member:\n" + o.rebuildLine(m)
+		remedy = advice.Lines(remedy,
+			advice.Hintf("set its data aside there: %s", advice.Command("etcdha host set-aside")),
+			advice.Hintf("then, on the host of another member:\n%s", o.rebuildLine(m)))
 	}
 	return remedy
 }
 
 // rebuildLine returns the command that gives a stopped member the cluster's data again. If the planner would refuse it, as while
 // another voter is down, the user has to see the status after the other repairs.
-func (o *Observation) rebuildLine(m *Member) string {
+func (o *Observation) rebuildLine(m *Member) advice.Hint {
 	rebuild := o.proposeRebuild(m, m.PeerURLs)
 	if !o.accepts(rebuild) {
 		return advice.AskStatus
 	}
-	return rebuild.line
+	return rebuild.line.Hint()
 }
 
 // newestStatus returns the member status with the highest revision, or nil if no member answered.

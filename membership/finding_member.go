@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
@@ -55,7 +56,7 @@ func healthFinding(o *Observation, m *Member) (f Finding, ok bool) {
 		other, _ := errors.AsType[*OtherMemberError](m.Err)
 		return Finding{Severity: Warning, Code: finding.WrongMember,
 			Text:   fmt.Sprintf("%s cannot be reached: its client URL %s points to %s", m.Label(), other.Endpoint, o.labelOf(other)),
-			Remedy: "pass the member's own address as an endpoint, or run " + installer.AskElsewhere}, true
+			Remedy: advice.Hintf("pass the member's own address as an endpoint, or run %s", installer.AskElsewhere)}, true
 	case LeaderUnreachable:
 		return Finding{Severity: Warning, Code: finding.LeaderUnreachable,
 			Text:   fmt.Sprintf("%s is the leader, but is unreachable from this host: %v", m.Label(), m.Err),
@@ -65,11 +66,11 @@ func healthFinding(o *Observation, m *Member) (f Finding, ok bool) {
 	case CutOff:
 		return Finding{Severity: Warning, Code: finding.MemberCutOff,
 			Text:   fmt.Sprintf("%s is responding, but cannot reach the leader: it does not count toward quorum", m.Label()),
-			Remedy: mayCatchUp + installer.CheckPeers + "; " + o.logAdvice()}, true
+			Remedy: advice.Hintf("%s%s; %s", mayCatchUp, installer.CheckPeers, o.logAdvice())}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: finding.MemberBehind,
 			Text:   fmt.Sprintf("%s is behind by %d raft log entries", m.Label(), o.Lag(m)),
-			Remedy: mayCatchUp + "check its disk and its load; " + o.logAdvice()}, true
+			Remedy: advice.Hintf("%scheck its disk and its load; %s", mayCatchUp, o.logAdvice())}, true
 	case Healthy:
 		if m.Learner && !o.hasConflictingData() {
 			return learnerReadyFinding(o, m), true
@@ -97,11 +98,11 @@ func learnerReadyFinding(o *Observation, m *Member) Finding {
 // quorum and conflicting data must be fixed first, and each has its own finding.
 func downFinding(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Warning, Code: finding.MemberDown,
-		Text: fmt.Sprintf("%s does not answer: %v", m.Label(), m.Err), Remedy: "start its etcd"}
+		Text: fmt.Sprintf("%s does not answer: %v", m.Label(), m.Err), Remedy: advice.Prose("start its etcd")}
 
 	switch {
 	case o.hasConflictingData():
-		f.Remedy = ""
+		f.Remedy = advice.Hint{}
 	case o.HasQuorum:
 		f.Remedy = o.downRemedy(m)
 	}
@@ -109,26 +110,26 @@ func downFinding(o *Observation, m *Member) Finding {
 }
 
 // downRemedy returns the remedy for a member that is down while the cluster has quorum.
-func (o *Observation) downRemedy(m *Member) string {
+func (o *Observation) downRemedy(m *Member) advice.Hint {
 	if o.commands.InPods() {
 		return o.commands.MemberHint()
 	}
 
-	bringBack := "never start etcd on an empty disk; to bring the member back, " + o.commands.Recover()
+	bringBack := advice.Hintf("never start etcd on an empty disk; to bring the member back, %s", o.commands.Recover())
 	if m.isDownHere {
-		return fmt.Sprintf("the host of %s is up; %s\n%s", m.Label(), o.logAdvice(), bringBack)
+		return advice.Hintf("the host of %s is up; %s\n%s", m.Label(), o.logAdvice(), bringBack)
 	}
 
-	remedy := fmt.Sprintf("if the host of %s is off, start it: the member rejoins by itself\n", m.Label()) + "if the host is up, " + bringBack
-	if lost := o.lostHostRemedy(m); lost != "" {
-		remedy += fmt.Sprintf("\nif the host of %s is lost for good, %s", m.Label(), lost)
+	remedy := advice.Hintf("if the host of %s is off, start it: the member rejoins by itself\nif the host is up, %s", m.Label(), bringBack)
+	if lost := o.lostHostRemedy(m); !lost.IsZero() {
+		remedy = advice.Lines(remedy, advice.Hintf("if the host of %s is lost for good, %s", m.Label(), lost))
 	}
 	return remedy
 }
 
-// lostHostRemedy returns the advice for a member whose host is lost, or "" if the planner would refuse it. A learner, or one of
-// an even number of voters, needs no successor.
-func (o *Observation) lostHostRemedy(m *Member) string {
+// lostHostRemedy returns the advice for a member whose host is lost, or an empty hint if the planner would refuse it. A learner,
+// or one of an even number of voters, needs no successor.
+func (o *Observation) lostHostRemedy(m *Member) advice.Hint {
 	if m.Learner || o.Reported().Count().Voters%2 == 0 {
 		return o.removeRemedy(o.proposeRemoveLost(m))
 	}
@@ -138,13 +139,13 @@ func (o *Observation) lostHostRemedy(m *Member) string {
 func neverStartedFinding(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Notice, Code: finding.NeverStarted,
 		Text:   fmt.Sprintf("the %s %s was added with peer URL %s, but has never started", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
-		Remedy: "start its etcd"}
+		Remedy: advice.Prose("start its etcd")}
 
 	switch removal := o.proposeRemove(m); {
 	case o.hasConflictingData():
-		f.Remedy = ""
+		f.Remedy = advice.Hint{}
 	case o.accepts(removal):
-		f.Remedy += ", or " + removal.line
+		f.Remedy = advice.Hintf("%s, or %s", f.Remedy, removal.line)
 	}
 
 	if !m.Learner {

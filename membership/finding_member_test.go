@@ -14,7 +14,7 @@ import (
 // remediesOf returns the remedies of all findings.
 func remediesOf(o *membership.Observation) (all string) {
 	for _, f := range membership.Findings(o) {
-		all += f.Remedy + "\n"
+		all += f.Remedy.Text + "\n"
 	}
 	return all
 }
@@ -50,17 +50,17 @@ func TestNoAdviceGuessesThatThisHostIsOff(t *testing.T) {
 func TestOnlyAnEtcdWithoutKubernetesIsToldToCompact(t *testing.T) {
 	cluster, client := startCluster(t, 1, 0)
 	endpoint := cluster.Config().Endpoints[0]
-	hint := "\n" + installer.NeverCompacted
+	hint := "\n" + installer.NeverCompacted.Text
 	kubespray := &installer.Installer{Name: "Kubespray"}
 
 	plain := look(t, client, endpoint)
-	expect.Equal(t, "without Kubernetes", plain.Commands().NeverCompacted(), hint)
-	expect.Equal(t, "on the host of an installer", plain.WithCommands(kubespray.Commands()).Commands().NeverCompacted(), "")
+	expect.Equal(t, "without Kubernetes", plain.Commands().NeverCompacted().Text, hint)
+	expect.Equal(t, "on the host of an installer", plain.WithCommands(kubespray.Commands()).Commands().NeverCompacted().Text, "")
 
 	_, err := dial(t, cluster.Config(), endpoint).Put(t.Context(), "/registry/namespaces/kube-system", "")
 	expect.NoError(t, err)
 
 	serving := look(t, client, endpoint)
-	expect.Equal(t, "with Kubernetes", serving.Commands().NeverCompacted(), "")
-	expect.Equal(t, "on a kubeadm node", serving.WithCommands(installer.Commands{}).Commands().NeverCompacted(), "")
+	expect.Equal(t, "with Kubernetes", serving.Commands().NeverCompacted().Text, "")
+	expect.Equal(t, "on a kubeadm node", serving.WithCommands(installer.Commands{}).Commands().NeverCompacted().Text, "")
 }

@@ -31,7 +31,7 @@ func TestRemediesForPods(t *testing.T) {
 
 			var remedies string
 			for _, f := range membership.Findings(o.WithCommands(installer.Commands{})) {
-				remedies += f.Remedy + "\n"
+				remedies += f.Remedy.Text + "\n"
 			}
 			if line := needsHost.FindString(remedies); line != "" {
 				t.Errorf("%q and %q: a remedy has %s:\n%s", second, third, line, remedies)

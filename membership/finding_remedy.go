@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
@@ -25,30 +26,31 @@ func (o *Observation) setCommands(commands installer.Commands) {
 }
 
 // setCommand sets the remedy to a single etcdha command that can be run as is.
-func (f *Finding) setCommand(command string) {
-	f.Remedy = command
+func (f *Finding) setCommand(command advice.Command) {
+	f.Remedy = command.Hint()
 	f.Command = command
 }
 
 // setAdvice sets the finding's remedy to a text for the user to read. It clears Command, because such a text cannot be run
 // as is.
-func (f *Finding) setAdvice(remedy string) {
+func (f *Finding) setAdvice(remedy advice.Hint) {
 	f.Remedy = remedy
 	f.Command = ""
 }
 
 // adviseSettings sets f's remedy to restarting the member with the given settings.
 func (o *Observation) adviseSettings(f *Finding, settings ...string) {
-	f.Remedy = o.commands.Set(f.Member, settings...)
-	if !o.commands.IsManaged() {
-		f.Command = f.Remedy
+	if o.commands.IsManaged() {
+		f.setAdvice(o.commands.Set(f.Member, settings...))
+		return
 	}
+	f.setCommand(installer.Set(f.Member, settings...))
 }
 
 // postponeWithoutQuorum prefixes f's remedy with "when quorum is back" if the cluster has no quorum.
 func (o *Observation) postponeWithoutQuorum(f *Finding) {
 	if !o.HasQuorum {
-		f.setAdvice("when quorum is back:\n" + f.Remedy)
+		f.setAdvice(advice.Hintf("when quorum is back:\n%s", f.Remedy))
 	}
 }
 
@@ -59,12 +61,12 @@ func (o *Observation) leaveToInstaller(f *Finding) {
 		return
 	}
 
-	if remedy := o.commands.Remedy(f.Code, f.Remedy); remedy != f.Remedy {
+	if remedy := o.commands.Remedy(f.Code, f.Remedy); remedy.Text != f.Remedy.Text {
 		f.setAdvice(remedy)
 	}
 }
 
 // logAdvice returns the advice to read a member's log, for problems whose cause cannot be seen from outside.
-func (o *Observation) logAdvice() string {
-	return "to see the cause, run on its host: " + o.commands.ReadLog()
+func (o *Observation) logAdvice() advice.Hint {
+	return advice.Hintf("to see the cause, run on its host: %s", o.commands.ReadLog())
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -25,7 +26,7 @@ func findVersions(o *Observation) []Finding {
 		found = append(found, Finding{Severity: Warning, Code: finding.VersionOld, ByChoice: true,
 			Text: fmt.Sprintf("%s runs etcd %s, and etcdha is only partly tested with that version: docs/hosts.md", m.Label(),
 				m.Status.Version),
-			Remedy: "upgrade to etcd 3.5 or later" + o.commands.Upgrade()})
+			Remedy: advice.Hintf("upgrade to etcd 3.5 or later%s", o.commands.Upgrade())})
 	}
 
 	for _, bug := range bugs {
@@ -44,7 +45,8 @@ func findVersions(o *Observation) []Finding {
 			// Report the bug that loses promotions as a property of the setup (ByChoice), not as a failure. kubeadm 1.29
 			// installs an affected etcd version, so its clusters would raise a permanent alert that hides real failures.
 			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == finding.BugPromotion,
-				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + o.commands.Upgrade()})
+				Text:   fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text),
+				Remedy: advice.Hintf("%s%s", bug.remedy, o.commands.Upgrade())})
 		}
 	}
 
@@ -67,7 +69,7 @@ func findVersions(o *Observation) []Finding {
 	if oldest != nil && areFarApart(oldest, newest) {
 		found = append(found, Finding{Severity: Warning, Code: finding.VersionSkew,
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
-			Remedy: "upgrade the oldest members first, one minor version at a time" + o.commands.Upgrade()})
+			Remedy: advice.Hintf("upgrade the oldest members first, one minor version at a time%s", o.commands.Upgrade())})
 	}
 
 	return found
@@ -100,7 +102,8 @@ func findURLs(o *Observation) []Finding {
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
-				Remedy: "advertise an address that other hosts can reach: " + o.commands.Set(m.Label(), "advertise-client-urls=URL")})
+				Remedy: advice.Hintf("advertise an address that other hosts can reach: %s",
+					o.commands.Set(m.Label(), "advertise-client-urls=URL"))})
 		}
 
 		for _, u := range m.ClientURLs {
@@ -125,9 +128,10 @@ func findURLs(o *Observation) []Finding {
 func movedFinding(o *Observation, m *Member) Finding {
 	what, remedy := o.describeMove(m)
 	if !o.HasQuorum {
-		remedy = "list the members with their new addresses, and run etcdha recover --target FILE: docs/recover.md#new-addresses"
+		remedy = advice.Hintf("list the members with their new addresses, and run %s: docs/recover.md#new-addresses",
+			advice.Command("etcdha recover --target FILE"))
 	}
-	return Finding{Severity: Warning, Code: finding.MemberMoved, Member: m.Label(), Text: what, Remedy: remedy + "\n" + outOfReach}
+	return Finding{Severity: Warning, Code: finding.MemberMoved, Member: m.Label(), Text: what, Remedy: advice.Lines(remedy, outOfReach)}
 }
 
 const (
@@ -162,7 +166,7 @@ func findClocks(o *Observation) []Finding {
 	return []Finding{{Severity: Warning, Code: finding.ClockSkew, Member: fast.Label(),
 		Text: fmt.Sprintf("the clock on %s is ahead of the clock on %s by about %s", fast.Label(), slow.Label(),
 			apart.Round(time.Second)),
-		Remedy: "check time synchronization (NTP) on both hosts: timedatectl status"}}
+		Remedy: advice.Hintf("check time synchronization (NTP) on both hosts: %s", advice.Command("timedatectl status"))}}
 }
 
 const (
@@ -175,6 +179,8 @@ const (
 	// minFragmentedSize is the db size, in bytes, from which a fragmented db is worth a defragmentation.
 	minFragmentedSize = 100 << 20
 )
+
+const defragMembers advice.Command = "etcdha member defrag"
 
 // findSizes returns a finding for each member whose db is near its quota or fragmented.
 func findSizes(o *Observation) []Finding {
@@ -195,9 +201,9 @@ func findSizes(o *Observation) []Finding {
 			f := Finding{Severity: Warning, Code: finding.DBNearQuota, Member: m.Label(),
 				Text: fmt.Sprintf("the db on %s is %s (quota %s), of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
-				Remedy: o.commands.NearQuota() + o.commands.NeverCompacted()}
+				Remedy: advice.Hintf("%s%s", o.commands.NearQuota(), o.commands.NeverCompacted())}
 			if free {
-				f.setCommand("etcdha member defrag")
+				f.setCommand(defragMembers)
 			} else if o.Alarmed(NoSpace) {
 				f.setCommand(installer.FreeSpace) // the NOSPACE finding lists the remaining steps
 			}
@@ -206,7 +212,7 @@ func findSizes(o *Observation) []Finding {
 		case free && s.DBSize >= minFragmentedSize:
 			f := Finding{Severity: Notice, Code: finding.DBFragmented, Member: m.Label(),
 				Text: fmt.Sprintf("the db on %s is %s, of which %s are in use", m.Label(), size, inUse)}
-			f.setCommand("etcdha member defrag")
+			f.setCommand(defragMembers)
 			o.postponeWithoutQuorum(&f)
 			found = append(found, f)
 		}

@@ -124,7 +124,7 @@ func TestFindings(t *testing.T) {
 		{"no space", "m1 leader nospace db=2GiB inuse=1.9GiB\nm2\nm3", []string{
 			"critical alarm-nospace m1: the db on m1 has reached its quota: the cluster accepts no writes -> " +
 				"etcdha compact && etcdha member defrag && etcdha alarm disarm\n" +
-				installer.Commands{}.StillFull() + "\n" + installer.NeverCompacted,
+				installer.Commands{}.StillFull().Text + "\n" + installer.NeverCompacted.Text,
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{
@@ -153,15 +153,15 @@ func TestFindings(t *testing.T) {
 		{"three zones", "m1 leader zone=a\nm2 zone=b\nm3 zone=c", nil},
 		{"two minor versions apart", "m1 leader version=3.5.30\nm2 version=3.6.16\nm3 version=3.7.3", []string{
 			"warning version-skew: members run versions from 3.5.30 to 3.7.3, more than one minor version apart -> " +
-				"upgrade the oldest members first, one minor version at a time" + installer.Upgrade,
+				"upgrade the oldest members first, one minor version at a time" + installer.Upgrade.Text,
 		}},
 		{"promotions are forgotten", "m1 leader version=3.5.12\nm2 version=3.5.27\nm3 version=3.5.27", []string{
 			"warning bug-promotion: m1 (3.5.12): a version which can forget a promotion: after an upgrade to 3.6, " +
-				"the voter can become a learner again -> upgrade every member to etcd 3.5.32 or later first" + installer.Upgrade,
+				"the voter can become a learner again -> upgrade every member to etcd 3.5.32 or later first" + installer.Upgrade.Text,
 		}},
 		{"zombies", "m1 leader version=3.5.25\nm2 version=3.6.16\nm3 version=3.6.16", []string{
 			"warning bug-zombies: m1 (3.5.25): a version which can bring back removed members when other members run 3.6 or later -> " +
-				"upgrade every member to etcd 3.5.32 or later before upgrading to 3.6" + installer.Upgrade,
+				"upgrade every member to etcd 3.5.32 or later before upgrading to 3.6" + installer.Upgrade.Text,
 		}},
 		{"a learner that an update would make vote", "m1 leader version=3.6.11\nm2\nm3\nm4 learner", []string{
 			"warning bug-update: m1 (3.6.11): *", "notice learner-ready m4: *",
@@ -229,8 +229,8 @@ func inLine(f membership.Finding) string {
 		s += " " + f.Member
 	}
 	s += ": " + f.Text
-	if f.Remedy != "" {
-		s += " -> " + f.Remedy
+	if !f.Remedy.IsZero() {
+		s += " -> " + f.Remedy.Text
 	}
 	return s
 }

@@ -1,8 +1,6 @@
 package membership
 
 import (
-	"cmp"
-
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -41,9 +39,9 @@ func (a addition) resolve(o *Observation) (decider, error) {
 		return a, nil
 	}
 
-	hint := "start its etcd"
-	if lost := o.replaceOrRemove(o.proposeRebuild(m, a.peerURLs), o.proposeRemove(m)); lost != "" {
-		hint += "; if its data is lost, " + lost
+	hint := advice.Prose("start its etcd")
+	if lost := o.replaceOrRemove(o.proposeRebuild(m, a.peerURLs), o.proposeRemove(m)); !lost.IsZero() {
+		hint = advice.Hintf("%s; if its data is lost, %s", hint, lost)
 	}
 	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but is not responding", a.name), "%s", hint)
 }
@@ -85,13 +83,13 @@ func (a addition) checkName(o *Observation) error {
 	}
 
 	err := fail.Usagef("member %s already exists with different peer URLs", a.name)
-	hint := "give the new member another name"
+	hint := advice.Prose("give the new member another name")
 	update := proposal{line: advice.Update(a.name, a.peerURLs...), goal: Update(a.name, a.peerURLs)}
 
 	if o.isDead(m) {
-		hint = cmp.Or(o.replaceOrRemove(o.proposeRebuild(m, a.peerURLs), o.proposeRemove(m)), hint)
+		hint = o.replaceOrRemove(o.proposeRebuild(m, a.peerURLs), o.proposeRemove(m)).Or(hint)
 	} else if o.accepts(update) {
-		hint = "to change that member's peer URLs: " + update.line + "; otherwise " + hint
+		hint = advice.Hintf("to change that member's peer URLs: %s; otherwise %s", update.line, hint)
 	}
 	return fail.WithHint(err, "%s", hint)
 }

@@ -56,7 +56,7 @@ func (s situation) check(t *testing.T) {
 	steps, err := s.goal.Steps(o)
 
 	if s.wantErr != "" {
-		if !errors.Is(err, fail.ErrUsage) || err.Error()+" | "+fail.Hint(err) != s.wantErr {
+		if !errors.Is(err, fail.ErrUsage) || err.Error()+" | "+fail.Hint(err).Text != s.wantErr {
 			t.Errorf("error %v | %s\nwant  %s", err, fail.Hint(err), s.wantErr)
 		}
 		return
@@ -196,7 +196,7 @@ func TestAnUnknownID(t *testing.T) {
 		t.Errorf("got the error %v, want one that is not ErrUsage", err)
 	}
 	expect.Equal(t, "error", fmt.Sprint(err), "remove deadbeef00000009: no such member")
-	expect.Equal(t, "hint", fail.Hint(err), "it may have been removed already; the members are m1, m2, m3")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "it may have been removed already; the members are m1, m2, m3")
 
 	const absent = "no member has the id deadbeef00000009 (already removed?); the members are m1, m2, m3"
 	for _, s := range []struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -23,7 +24,7 @@ type Hazard struct {
 	Step   Step
 	Member quorum.ID // the member that causes the hazard
 	Text   string
-	Remedy string
+	Remedy advice.Hint
 }
 
 func (h *Hazard) Error() string { return fmt.Sprintf("%s: %s", h.Step, h.Text) }
@@ -47,7 +48,7 @@ func CheckVersions(o *Observation, step Step) error {
 				Step:   step,
 				Member: m.ID,
 				Text:   fmt.Sprintf("%s runs etcd %s, %s", m.Label(), m.Status.Version, bug.text),
-				Remedy: bug.remedy,
+				Remedy: advice.Prose(bug.remedy),
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func TestVersionsThatMakeAStepUnsafe(t *testing.T) {
 				if !ok {
 					t.Fatalf("%s: got the error %v, want a Hazard", kind, err)
 				}
-				if hazard.Remedy == "" {
+				if hazard.Remedy.IsZero() {
 					t.Errorf("got no remedy with the error %v, want one", err)
 				}
 				if o.Member(hazard.Member) == nil {
@@ -74,7 +74,7 @@ func TestVersionsThatMakeAStepUnsafe(t *testing.T) {
 func TestMemberTooOldFor37IsReported(t *testing.T) {
 	for version, want := range map[string]string{
 		"3.6.10": "warning bug-upgrade: m2 (3.6.10): a version which is not guaranteed to work together with 3.7 -> " +
-			"upgrade every member to etcd 3.6.11 or later before upgrading to 3.7" + installer.Upgrade,
+			"upgrade every member to etcd 3.6.11 or later before upgrading to 3.7" + installer.Upgrade.Text,
 		"3.6.11": "",
 	} {
 		found := membership.Findings(lookFrom(t, membershiptest.New(t, "m1 leader version=3.7.3\nm2 version="+version+"\nm3 version=3.7.3")))

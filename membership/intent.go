@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -136,7 +137,8 @@ func (o *Observation) markPlanned(found []Finding) {
 		}
 
 		if f.Planned && !i.Resizes {
-			f.setAdvice("this is planned: wait for the command of " + i.who + ", at most until " + i.Until.UTC().Format("15:04:05 MST"))
+			f.setAdvice(advice.Hintf("this is planned: wait for the command of %s, at most until %s",
+				i.who, i.Until.UTC().Format("15:04:05 MST")))
 		}
 	}
 }

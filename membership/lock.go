@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -211,15 +212,15 @@ func (l *etcdLock) tryEndpoint(ctx context.Context, endpoint string, request fun
 	}
 
 	err = l.client.explain(ctx, endpoint, err, lockRole)
-	if errors.Is(err, ErrAlarmed) || fail.Hint(err) == lockRole {
+	if errors.Is(err, ErrAlarmed) || errors.Is(err, errPermissionDenied) {
 		return etcdclient.FinalError{Err: err}
 	}
 	return err
 }
 
 // lockRole is the hint for a user without permission for the lock's key.
-const lockRole = `the etcd user needs write access to the lock keys under etcdha/: ` +
-	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. Membership changes also need the root role`
+var lockRole = advice.Hintf("the etcd user needs write access to the lock keys under etcdha/: %s. "+
+	"Membership changes also need the root role", advice.Command("etcdctl role grant-permission ROLE readwrite etcdha/ --prefix"))
 
 func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
 	// Read the clock before the request, so that the local deadline is never later than the server's.

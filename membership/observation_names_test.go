@@ -45,7 +45,7 @@ func TestAnAddressOfTwoMembersIsRefused(t *testing.T) {
 		membership.Remove("192.0.2.4"), membership.Replace("192.0.2.4", "m6", []string{url(6)}), membership.MoveLeader("192.0.2.4"),
 	} {
 		_, err := goal.Steps(o)
-		expect.Equal(t, "hint", fail.Hint(err), "name one of them: m4, m5")
+		expect.Equal(t, "hint", fail.Hint(err).Text, "name one of them: m4, m5")
 	}
 }
 
@@ -73,5 +73,5 @@ func TestAnAddedLearnerCannotTakeTheNameOfAnotherMember(t *testing.T) {
 
 	_, err := membership.Add("m2", []string{url(4)}, true).Steps(o)
 
-	expect.Equal(t, "hint", fail.Hint(err), "give the new member another name")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "give the new member another name")
 }

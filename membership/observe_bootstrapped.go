@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -115,9 +116,10 @@ func (l *observer) describeSplit() string {
 }
 
 // splitRemedy returns the remedy for separate clusters that have the same ids.
-func (o *Observation) splitRemedy() string {
+func (o *Observation) splitRemedy() advice.Hint {
 	if o.commands.InPods() {
 		return o.commands.Recover()
 	}
-	return "to see the lines that make one cluster again, name all hosts: etcdha recover --dry-run --hosts HOST,HOST,HOST"
+	return advice.Hintf("to see the lines that make one cluster again, name all hosts: %s",
+		advice.Command("etcdha recover --dry-run --hosts HOST,HOST,HOST"))
 }

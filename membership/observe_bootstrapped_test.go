@@ -50,7 +50,7 @@ func TestMemberThatBootstrapsItsOwnClusterIsReported(t *testing.T) {
 				found := membership.Findings(o)
 				what := fmt.Sprintf("first finding from %s", endpoints)
 				expect.Equal(t, what+": text", found[0].Text, story.first)
-				expect.Equal(t, what+": remedy", found[0].Remedy, story.remedy)
+				expect.Equal(t, what+": remedy", found[0].Remedy.Text, story.remedy)
 				expect.Equal(t, what+": member", found[0].Member, "m1")
 				for _, f := range found[1:] {
 					if f.Code != "quorum-lost" {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -120,19 +121,25 @@ func (o *Observation) divergedFinding() Finding {
 	minority := o.filter(func(m *Member) bool { return slices.Contains(o.diverged.minority, m.ID) })
 
 	if !slices.ContainsFunc(majority, hasWrites) || len(minority) == 0 {
-		f.Remedy = "no majority of the voters has the same data, or that majority is empty\n" +
-			"1. back up each member that has data, into a file of its own:\n" + saveCommands(o.filter(hasWrites)) +
-			"2. choose the file with the right data, and restore it on all members: " + o.commands.RestorePage()
+		f.Remedy = advice.Lines(
+			advice.Prose("no majority of the voters has the same data, or that majority is empty"),
+			advice.Prose("1. back up each member that has data, into a file of its own:"),
+			saveCommands(o.filter(hasWrites)),
+			advice.Hintf("2. choose the file with the right data, and restore it on all members: %s", o.commands.RestorePage()),
+		)
 		return f
 	}
 
-	f.Remedy = "a majority agrees (" + labels(majority, ", ") + "), so keep its data, and restore nothing\n" +
-		"(if they have started on empty disks, follow docs/disasters.md#two-clusters instead)\n"
-	f.Remedy += "back up each member that differs, into a file of its own:\n" + saveCommands(minority)
+	f.Remedy = advice.Lines(
+		advice.Hintf("a majority agrees (%s), so keep its data, and restore nothing", labels(majority, ", ")),
+		advice.Prose("(if they have started on empty disks, follow docs/disasters.md#two-clusters instead)"),
+		advice.Prose("back up each member that differs, into a file of its own:"),
+		saveCommands(minority),
+	)
 	for _, m := range minority {
-		f.Remedy += o.rebuildRemedy(m) + "\n"
+		f.Remedy = advice.Lines(f.Remedy, o.rebuildRemedy(m))
 	}
-	f.Remedy += "finally: " + compareAgain
+	f.Remedy = advice.Lines(f.Remedy, advice.Hintf("finally: %s", compareAgain))
 	return f
 }
 
@@ -140,9 +147,9 @@ func (o *Observation) divergedFinding() Finding {
 func hasWrites(m *Member) bool { return m.Status != nil && m.Status.Revision > 1 }
 
 // saveCommands returns one line for each member, with the command that saves its data.
-func saveCommands(members []*Member) (lines string) {
+func saveCommands(members []*Member) (lines advice.Hint) {
 	for _, m := range members {
-		lines += "etcdha snapshot save FILE --emergency --endpoints=" + m.Endpoint + "\n"
+		lines = advice.Lines(lines, emergencySave(m.Endpoint).Hint())
 	}
 	return lines
 }

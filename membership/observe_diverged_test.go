@@ -47,7 +47,7 @@ func TestTheMajorityDecidesAboutDivergedMembers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			remedy := membership.Findings(o)[0].Remedy
+			remedy := membership.Findings(o)[0].Remedy.Text
 
 			hasMajority := slices.ContainsFunc(revisions, func(r int64) bool { return r > 1 && 2*counts[r] > voters })
 			if restores := strings.Contains(remedy, "restore it on all members"); restores == hasMajority {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -183,7 +184,7 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 				found = append(found, Finding{Severity: Notice, Code: finding.HashNotComparable, Member: labels(hashes[h], ","),
 					Text: fmt.Sprintf("cannot compare the hash of %s: it was compacted at a different revision (%d) than the other members",
 						labels(hashes[h], " and "), compacted),
-					Remedy: "try again in a minute"})
+					Remedy: advice.Prose("try again in a minute")})
 			}
 		}
 	}

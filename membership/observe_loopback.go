@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -94,4 +95,5 @@ const localOnlyText = "all members advertise loopback addresses, so only the loc
 
 // errLocalOnly is the error for a change when only the local member can be queried. A change needs the state of every member.
 var errLocalOnly = fail.WithHint(fail.Unsafef(localOnlyText),
-	"change members with the tool that installed the cluster. To defragment, run etcdctl defrag on one host at a time")
+	"change members with the tool that installed the cluster. To defragment, run %s on one host at a time",
+	advice.Command("etcdctl defrag"))

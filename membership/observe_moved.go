@@ -92,17 +92,17 @@ func urlsAt(old []string, host string) (urls []string) {
 }
 
 // outOfReach is the advice for a peer URL that the members can reach, but this host cannot.
-const outOfReach = "if the peer URL is unreachable only from this host, repeat the command on the member's host"
+var outOfReach = advice.Prose("if the peer URL is unreachable only from this host, repeat the command on the member's host")
 
 // describeMove returns a description of m's move to another address, and the advice that updates its peer URLs.
-func (o *Observation) describeMove(m *Member) (what, remedy string) {
+func (o *Observation) describeMove(m *Member) (what string, remedy advice.Hint) {
 	what = fmt.Sprintf("%s is running at %s, but other members still use its peer URL %s, which is unreachable", m.Label(), m.movedTo,
 		strings.Join(m.PeerURLs, ","))
 
 	urls := urlsAt(m.PeerURLs, m.movedTo)
-	remedy = advice.Update(m.Label(), urls...)
-	if obstacle := o.Obstacle(Update(m.ID.String(), urls)); obstacle != "" {
-		remedy = strings.TrimPrefix(obstacle, "first: ") + "\nthen: " + remedy
+	remedy = advice.Update(m.Label(), urls...).Hint()
+	if first := o.prerequisite(Update(m.ID.String(), urls)); !first.IsZero() {
+		remedy = advice.Hintf("%s\nthen: %s", first, remedy)
 	}
 	return what, remedy
 }

@@ -286,7 +286,7 @@ func TestMembersJoinedWithoutData(t *testing.T) {
 		t.Errorf("findings: %q", got)
 	}
 	for _, f := range found {
-		if strings.Contains(f.Remedy, "etcdha member") {
+		if strings.Contains(f.Remedy.Text, "etcdha member") {
 			t.Errorf("%s: %s", f.Text, f.Remedy)
 		}
 	}

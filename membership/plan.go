@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -23,7 +24,7 @@ type Planned struct {
 	Refusal               *quorum.Refusal // why the step would put quorum at risk, or nil
 	Hazard                *Hazard         // why the step is unsafe apart from quorum, or nil
 	NoLock                error           // non-nil if the step needs the lock, but an alarm prevents locking
-	Warnings              []string        // drawbacks that do not prevent the step
+	Warnings              []advice.Hint   // drawbacks that do not prevent the step
 
 	seen    *Observation // the cluster before the first step of the plan, on which the user follows a remedy
 	goal    Goal         // nil if the plan was made from steps alone

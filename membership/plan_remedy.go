@@ -2,8 +2,8 @@ package membership
 
 import (
 	"errors"
-	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
@@ -12,42 +12,47 @@ import (
 
 // withRemedy adds a hint to a refusal: the commands that make the step safe.
 func withRemedy(err error, p Planned) error {
-	if remedy := p.Remedy(); remedy != "" {
+	if remedy := p.Remedy(); !remedy.IsZero() {
 		return fail.WithHint(err, "%s", remedy)
 	}
 	return err
 }
 
-const clearAlarmHint = "clear the alarm first. To see it, run etcdha alarm list"
+const listAlarms advice.Command = "etcdha alarm list"
 
-// Remedy returns advice on how to make a refused step safe, or "" if no remedy is known.
-func (p Planned) Remedy() string {
+var clearAlarmHint = advice.Hintf("clear the alarm first. To see it, run %s", listAlarms)
+
+// Remedy returns advice on how to make a refused step safe, or an empty hint if no remedy is known.
+func (p Planned) Remedy() advice.Hint {
 	switch {
-	case p.Refusal != nil && p.Refusal.Reason == quorum.NoQuorum:
-		return installer.Commands{}.NoQuorum()
+	case p.risksQuorum():
+		if remedy := p.quorumRemedy(); !remedy.IsZero() {
+			return advice.Hintf("first: %s", remedy)
+		}
 	case p.Refusal != nil:
-		return p.quorumRemedy()
+		return installer.Commands{}.NoQuorum()
 	case p.Hazard != nil:
 		return p.Hazard.Remedy
 	case p.NoLock != nil:
 		return clearAlarmHint
 	}
-	return ""
+	return advice.Hint{}
 }
+
+// risksQuorum reports whether the step is refused to protect a quorum that the cluster still has.
+func (p Planned) risksQuorum() bool { return p.Refusal != nil && p.Refusal.Reason != quorum.NoQuorum }
 
 // quorumRemedy returns what has to happen before the planner accepts the goal of a step that would put quorum at risk.
 //
 // The user follows the advice on the cluster as it is, and not as it would be after the earlier steps of the plan. So each piece of
 // advice is tried there, and the goal is planned again on its result.
-func (p Planned) quorumRemedy() string {
-	var pieces []string
+func (p Planned) quorumRemedy() advice.Hint {
+	var pieces []advice.Hint
 
 	// Each member needs at most one piece of advice. One more piece may add a member.
 	for range len(p.seen.Members) + 1 {
 		piece, after := p.nextRemedy()
-		if piece != "" {
-			pieces = append(pieces, piece)
-		}
+		pieces = append(pieces, piece)
 		if after == nil || p.goal == nil {
 			break
 		}
@@ -60,20 +65,17 @@ func (p Planned) quorumRemedy() string {
 		}
 	}
 
-	if len(pieces) == 0 {
-		return ""
-	}
-	return "first: " + strings.Join(pieces, "; then ")
+	return advice.Join("; then ", pieces...)
 }
 
 // nextRemedy returns the first piece of advice for a refused step, and the expected cluster after it. The cluster is nil if no
 // further advice can follow.
-func (p Planned) nextRemedy() (string, *Observation) {
+func (p Planned) nextRemedy() (advice.Hint, *Observation) {
 	if p.Refusal == nil {
 		return p.Remedy(), nil
 	}
 	if len(p.Refusal.Remedy) == 0 {
-		return "", nil
+		return advice.Hint{}, nil
 	}
 
 	o := p.seen
@@ -83,9 +85,9 @@ func (p Planned) nextRemedy() (string, *Observation) {
 	case s.Kind == quorum.AddLearner:
 		return o.follow("add a voter: ", o.proposeAdd())
 	case m == nil:
-		return "", nil
+		return advice.Hint{}, nil
 	case s.Kind == quorum.Heal:
-		return "let " + text.Quote(m.Label()) + " run and catch up", o.After(o.step(quorum.Heal, m))
+		return advice.Hintf("let %s run and catch up", text.Quote(m.Label())), o.After(o.step(quorum.Heal, m))
 	case s.Kind == quorum.Promote:
 		return o.follow("", proposePromote(m))
 	case s.Kind == quorum.MoveLeader:
@@ -98,10 +100,10 @@ func (p Planned) nextRemedy() (string, *Observation) {
 
 // follow returns the line of a proposal after some words, and the expected cluster. If the planner refuses the proposal for a reason
 // other than quorum, it returns the remedy for that reason instead.
-func (o *Observation) follow(words string, p proposal) (string, *Observation) {
+func (o *Observation) follow(words string, p proposal) (advice.Hint, *Observation) {
 	after, err := o.try(p)
 	if err == nil {
-		return words + p.line, after
+		return advice.Hintf("%s%s", words, p.line), after
 	}
 
 	if refused, ok := errors.AsType[*refusedError](err); ok && refused.step.Refusal == nil {
@@ -114,15 +116,15 @@ func (o *Observation) follow(words string, p proposal) (string, *Observation) {
 //
 // It first suggests starting the voter, which may only be rebooting and would lose its data in a removal. It never
 // suggests replacing a voter that answers, because the replace command would just wait for that voter.
-func (p Planned) unhealthyVoterRemedy(m *Member) (string, *Observation) {
+func (p Planned) unhealthyVoterRemedy(m *Member) (advice.Hint, *Observation) {
 	o := p.seen
 	voter, _ := o.State().Member(m.ID)
 	isKept := keeps(p.goal, voter)
 	healed := o.After(o.step(quorum.Heal, m))
 
-	back := "start " + text.Quote(m.Label())
+	back := advice.Hintf("start %s", text.Quote(m.Label()))
 	if m.Status != nil {
-		back = "let " + text.Quote(m.Label()) + " catch up"
+		back = advice.Hintf("let %s catch up", text.Quote(m.Label()))
 	}
 
 	rebuild := o.proposeRebuild(m, nil)
@@ -130,7 +132,7 @@ func (p Planned) unhealthyVoterRemedy(m *Member) (string, *Observation) {
 	case isKept && m.Status != nil:
 		return back, healed
 	case isKept && o.accepts(rebuild):
-		return back + ", or replace it: " + rebuild.line, healed
+		return advice.Hintf("%s, or replace it: %s", back, rebuild.line), healed
 	}
 
 	removal := o.proposeRemoveLost(m)
@@ -138,15 +140,15 @@ func (p Planned) unhealthyVoterRemedy(m *Member) (string, *Observation) {
 	if err != nil {
 		return back, healed
 	}
-	return back + "; if it is gone for good: " + removal.line, removed
+	return advice.Hintf("%s; if it is gone for good: %s", back, removal.line), removed
 }
 
 // warnings returns the drawbacks of a safe step. It warns of an even number of voters only for the last step, because
 // plans routinely pass through even numbers.
-func warnings(p Planned, last bool) []string {
-	var out []string
+func warnings(p Planned, last bool) []advice.Hint {
+	var out []advice.Hint
 	if cost := p.After.EvenCost(); last && cost != "" && p.After.Voters != p.Before.Voters {
-		out = append(out, cost)
+		out = append(out, advice.Prose(cost))
 	}
 
 	if p.Step.Kind == quorum.Update {
@@ -154,7 +156,7 @@ func warnings(p Planned, last bool) []string {
 		if p.restart && !last {
 			warning += ", and the next step cannot run until the member has restarted"
 		}
-		out = append(out, warning+": "+restartCommand(p.Step.Name, p.Step.PeerURLs))
+		out = append(out, advice.Hintf("%s: %s", warning, restartCommand(p.Step.Name, p.Step.PeerURLs)))
 	}
 
 	return out

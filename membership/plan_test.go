@@ -73,11 +73,11 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			"quorum is lost", "m1\nm2 stopped\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 0/3 0/3 0/3
 			  add a learner: no leader is responding, so the state of the 3 voters is unknown (quorum is 2); ` +
-				installer.Commands{}.NoQuorum() + `
+				installer.Commands{}.NoQuorum().Text + `
 			heal m4 0: 0/3 0/3 0/3
 			promote m4 0: 0/3 0/4 0/4
 			  promote m4: no leader is responding, so the state of the 3 voters is unknown (quorum is 2); ` +
-				installer.Commands{}.NoQuorum() + `
+				installer.Commands{}.NoQuorum().Text + `
 			  4 voters can lose 1, the same fault tolerance as 3 voters`,
 		},
 		{
@@ -110,9 +110,11 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s %s: %d/%d %d/%d %d/%d",
 				planned.Step, planned.Step.ID, b.Able, b.Voters, d.Able, d.Voters, a.Able, a.Voters))
 			if err := planned.Refused(); err != nil {
-				got = append(got, strings.Split(err.Error()+"; "+planned.Remedy(), "\n")...)
+				got = append(got, strings.Split(err.Error()+"; "+planned.Remedy().Text, "\n")...)
 			}
-			got = append(got, planned.Warnings...)
+			for _, warning := range planned.Warnings {
+				got = append(got, warning.Text)
+			}
 		}
 		for line := range strings.Lines(p.want) {
 			if line = strings.TrimSpace(line); line != "" {
@@ -137,7 +139,7 @@ func TestRemedyStartsMembersFirst(t *testing.T) {
 
 		_, err := newOperator(c, c).Run(t.Context(), membership.Add("m5", []string{url(5)}, true))
 
-		expect.Equal(t, condition, fail.Hint(err), want)
+		expect.Equal(t, condition, fail.Hint(err).Text, want)
 	}
 }
 
@@ -147,5 +149,5 @@ func TestTwoOfFiveAreLost(t *testing.T) {
 
 	_, err := newOperator(c, c).Run(t.Context(), membership.Replace("m4", "n4", []string{url(9)}))
 
-	expect.Equal(t, "hint", fail.Hint(err), "first: start m5; if it is gone for good: etcdha member remove m5 --ssh --gone=m5")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "first: start m5; if it is gone for good: etcdha member remove m5 --ssh --gone=m5")
 }

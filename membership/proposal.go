@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -11,7 +10,7 @@ import (
 // A proposal is a command line that etcdha may advise, together with the goal that the command would pursue. The line is
 // printed only after the planner has accepted that goal.
 type proposal struct {
-	line    string
+	line    advice.Command
 	goal    Goal
 	usesSSH bool
 }
@@ -49,56 +48,65 @@ func (o *Observation) accepts(p proposal) bool {
 }
 
 // advise returns the line of a proposal if the planner accepts it. Otherwise, it returns the hint of the refusal after the
-// proposal's purpose, such as "to add a voter". It returns "" if that refusal has no hint.
-func (o *Observation) advise(purpose string, p proposal) string {
+// proposal's purpose, such as "to add a voter". It is empty if that refusal has no hint.
+func (o *Observation) advise(purpose string, p proposal) advice.Hint {
 	_, err := o.try(p)
 	if err == nil {
-		return p.line
+		return p.line.Hint()
 	}
 
 	hint := hintOf(err)
-	if hint == "" {
-		return ""
+	if hint.IsZero() {
+		return advice.Hint{}
 	}
-	return purpose + ", " + hint
+	return advice.Hintf("%s, %s", purpose, hint)
 }
 
-// hintOf returns the advice for an error of [Observation.try], or "".
-func hintOf(err error) string {
+// hintOf returns the advice for an error of [Observation.try], if it has any.
+func hintOf(err error) advice.Hint {
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		return refused.step.Remedy()
 	}
 	return fail.Hint(err)
 }
 
-// Obstacle returns "" if the planner accepts a goal. Otherwise, it returns what has to happen first, or else the reason of the refusal.
-// A message that names the line for a goal puts this before that line.
-func (o *Observation) Obstacle(g Goal) string {
+// Obstacle returns an empty hint if the planner accepts a goal. Otherwise, it returns what has to happen first, or else the reason of
+// the refusal. A message that names the line for a goal puts this before that line.
+func (o *Observation) Obstacle(g Goal) advice.Hint {
 	_, err := o.try(proposal{goal: g})
 	if err == nil {
-		return ""
+		return advice.Hint{}
 	}
-	return cmp.Or(hintOf(err), "this is refused for now: "+err.Error())
+	return hintOf(err).Or(advice.Hintf("this is refused for now: %v", err))
+}
+
+// prerequisite is like [Observation.Obstacle], but never begins with "first:". The caller says what comes in which order.
+func (o *Observation) prerequisite(g Goal) advice.Hint {
+	_, err := o.try(proposal{goal: g})
+	if refused, ok := errors.AsType[*refusedError](err); ok && refused.step.risksQuorum() {
+		return refused.step.quorumRemedy().Or(o.Obstacle(g))
+	}
+	return o.Obstacle(g)
 }
 
 // replaceOrRemove returns the advice for a lost member: the replacement if the planner accepts it, or else the removal. A
-// replacement is refused while another voter is down, or while the cluster has a learner. It returns "" if both are refused.
-func (o *Observation) replaceOrRemove(replacement, removal proposal) string {
+// replacement is refused while another voter is down, or while the cluster has a learner. It is empty if both are refused.
+func (o *Observation) replaceOrRemove(replacement, removal proposal) advice.Hint {
 	if o.accepts(replacement) {
-		return "replace it: " + replacement.line
+		return advice.Hintf("replace it: %s", replacement.line)
 	}
 	return o.removeRemedy(removal)
 }
 
-// removeRemedy returns the advice to remove a member, or "" if the planner refuses that.
-func (o *Observation) removeRemedy(removal proposal) string {
+// removeRemedy returns the advice to remove a member, unless the planner refuses that.
+func (o *Observation) removeRemedy(removal proposal) advice.Hint {
 	if !o.accepts(removal) {
-		return ""
+		return advice.Hint{}
 	}
-	return "remove it: " + removal.line
+	return advice.Hintf("remove it: %s", removal.line)
 }
 
-func newProposal(layout advice.Layout, line string, g Goal) proposal {
+func newProposal(layout advice.Layout, line advice.Command, g Goal) proposal {
 	return proposal{line: line, goal: g, usesSSH: layout != advice.ByHand}
 }
 

@@ -190,7 +190,7 @@ func (o *Observation) closedPortFinding(m *Member) Finding {
 	return Finding{Severity: Warning, Code: finding.PeerURLClosed, Member: m.Label(),
 		Text: fmt.Sprintf("%s does not listen at its peer URL %s: no member can connect to it again",
 			m.Label(), strings.Join(m.PeerURLs, ",")),
-		Remedy: fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
+		Remedy: advice.Hintf("if the URL is right: %s\notherwise: %s\n%s",
 			o.commands.Set(m.Label(), peerSettings(m.PeerURLs)...), advice.Update(m.Label(), advice.AnyURL), outOfReach)}
 }
 
@@ -201,8 +201,8 @@ func (o *Observation) badPeerCertificate(m *Member) Finding {
 
 	switch {
 	case m.peer.cannotLoadCertificate:
-		f.setAdvice("check that both files match, and that etcd's user can read them; " + o.logAdvice())
-	case o.commands.Renewal() != "":
+		f.setAdvice(advice.Hintf("check that both files match, and that etcd's user can read them; %s", o.logAdvice()))
+	case !o.commands.Renewal().IsZero():
 		f.setAdvice(o.commands.Renewal())
 	default:
 		f.setCommand(installer.Renew)
@@ -226,17 +226,23 @@ func findRejoinProblems(o *Observation) (found []Finding) {
 
 // rejoinWarnings returns warnings about members that would not rejoin after a restart. It skips the members that the
 // plan removes or updates.
-func (o *Observation) rejoinWarnings(plan []Planned) (warnings []string) {
+func (o *Observation) rejoinWarnings(plan []Planned) (warnings []advice.Hint) {
 	for _, m := range o.Listed() {
 		fixesMember := func(p Planned) bool { return p.Step.ID == m.ID && (p.Destructive() || p.Step.Kind == quorum.Update) }
 		for _, f := range o.rejoinProblems(m, nil) {
 			if !slices.ContainsFunc(plan, fixesMember) {
-				remedy, _, _ := strings.Cut(f.Remedy, "\n")
-				warnings = append(warnings, f.Text+"; "+remedy)
+				warnings = append(warnings, advice.Hintf("%s; %s", f.Text, firstLine(f.Remedy)))
 			}
 		}
 	}
 	return warnings
+}
+
+// firstLine returns the first line of a hint, with the commands in that line.
+func firstLine(hint advice.Hint) advice.Hint {
+	line, _, _ := strings.Cut(hint.Text, "\n")
+	isInLaterLine := func(c advice.Command) bool { return !strings.Contains(line, string(c)) }
+	return advice.Hint{Text: line, Commands: slices.DeleteFunc(slices.Clone(hint.Commands), isInLaterLine)}
 }
 
 // rejoinCaveat returns a suffix for the cluster summary that names the members that must not restart. It returns "" if

@@ -84,7 +84,7 @@ etcd \
 	_, err = added(t, "m4").Render("helm")
 	expect.ErrorIs(t, err, fail.ErrUsage)
 	expect.Equal(t, "error", fmt.Sprint(err), `cannot render "helm"`)
-	expect.Equal(t, "hint", fail.Hint(err), "use flags, static-pod or systemd")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "use flags, static-pod or systemd")
 }
 
 // A member with a lower quota than the others stops the writes of the whole cluster, even while it is a learner.

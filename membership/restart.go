@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -145,7 +145,7 @@ type restart struct {
 	options RestartOptions
 }
 
-func (r *restart) Waiting(_ Step, why string) { r.options.Waiting(why) }
+func (r *restart) Waiting(_ Step, why advice.Hint) { r.options.Waiting(why.Text) }
 
 // newRun returns a run without a goal, for callers that need its methods to observe and lock the cluster.
 func newRun(client Client, o ObserveOptions, who string, reporter Reporter) *run {
@@ -234,7 +234,7 @@ func (r *restart) waitHealthy(ctx context.Context, oldPID int) error {
 
 // errNoLeader is returned when a member cannot be taken out of service because no leader answers.
 var errNoLeader = fail.WithHint(fail.Unsafef("no leader is responding, so it is not safe to take a member out of service"),
-	"see the state of each member: etcdha member status")
+	"see the state of each member: %s", memberStatus)
 
 // CheckRestart is [RestartOptions.Check] for a member that restarts alone, with the same settings.
 func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
@@ -249,9 +249,9 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	case o.Leader == 0:
 		return "", errNoLeader
 	case o.Alarmed(Corrupt), len(o.Alarms) > 0 && !r.InTurn:
-		return "", fail.WithHint(fail.Unsafef("cannot take the cluster lock while an etcd alarm is active"), "etcdha alarm list")
+		return "", fail.WithHint(fail.Unsafef("cannot take the cluster lock while an etcd alarm is active"), "%s", listAlarms)
 	case m == nil || !o.isHealthy(m.ID):
-		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.whyUnhealthy(m)), "etcdha member status")
+		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.whyUnhealthy(m)), "%s", memberStatus)
 	}
 
 	if err := o.checkOthers(m); err != nil {
@@ -282,7 +282,7 @@ func (o *Observation) checkOthers(m *Member) error {
 	for _, other := range o.State().Members {
 		if other.ID != m.ID && !other.Able() {
 			return fail.WithHint(fail.Unsafef("%s is not healthy, so it is not safe to take %s out of service", o.Label(other.ID), m.Label()),
-				"find the cause: etcdha member status")
+				"find the cause: %s", memberStatus)
 		}
 	}
 	return nil
@@ -307,5 +307,5 @@ func (o *Observation) checkOutage(m *Member, action string) (warning string, err
 			m.Label(), action), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),
-		"%s", strings.TrimSpace("the cluster needs one more voter\n"+o.AddVoterRemedy()))
+		"%s", advice.Lines(advice.Prose("the cluster needs one more voter"), o.AddVoterRemedy()))
 }

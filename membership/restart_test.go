@@ -113,7 +113,7 @@ func TestRefusedRestarts(t *testing.T) {
 			err := r.restart(t.Context())
 			expect.ErrorIs(t, err, fail.ErrUnsafe)
 			expect.Equal(t, "error", fmt.Sprint(err), c.refused)
-			if fail.Hint(err) == "" {
+			if fail.Hint(err).IsZero() {
 				t.Errorf("got no hint with the error %v, want one", err)
 			}
 			if len(r.told) > 1 && r.told[1] == "changed" {

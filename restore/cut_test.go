@@ -132,7 +132,7 @@ func TestEveryRevisionOfTheHistory(t *testing.T) {
 			for _, rev := range []int64{compacted - 1, newest + 1} {
 				_, err := restore.CutSnapshot(t.Context(), input(snap), atRevision(rev), t.TempDir(), new(bytes.Buffer))
 				want := fmt.Sprintf("every revision from %d to %d", max(compacted, 1), newest)
-				if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), want) {
+				if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, want) {
 					t.Errorf("revision %d: %v, hint %q", rev, err, fail.Hint(err))
 				}
 			}
@@ -216,7 +216,7 @@ func TestRestoreAtAMissingRevision(t *testing.T) {
 	o := options(filepath.Join(root, "data"), oneMember)
 	o.Moment = atRevision(2)
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), o)
-	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "from 3 to 7") {
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, "from 3 to 7") {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
 	}
 	if left := names(root); len(left) != 1 {

@@ -204,7 +204,7 @@ func TestFullDiskChangesNothing(t *testing.T) {
 				t.Log("from", from.name)
 				expect.ErrorIs(t, err, unix.EFBIG)
 				expect.Contains(t, err, test.text)
-				expect.Equal(t, "hint", fail.Hint(err), test.hint)
+				expect.Equal(t, "hint", fail.Hint(err).Text, test.hint)
 				wantTree(t, root, before)
 			}
 		})
@@ -246,7 +246,7 @@ func TestDBWithoutDigest(t *testing.T) {
 	good := newSnapshot(t)
 	root := t.TempDir()
 	_, err := restore.Restore(t.Context(), input(dbtest.Unseal(good)), options(filepath.Join(root, "data"), oneMember))
-	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "--skip-hash-check") {
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err).Text, "--skip-hash-check") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 

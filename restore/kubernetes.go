@@ -10,18 +10,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/kubeprocess"
 )
 
-const apiserverHint = "stop every kube-apiserver first (on its host: etcdha host stop apiserver); " +
-	"otherwise, its caches and the controllers would act on objects that etcd no longer has. --apiserver-stopped skips this check"
+var apiserverHint = advice.Hintf("stop every kube-apiserver first (on its host: %s); "+
+	"otherwise, its caches and the controllers would act on objects that etcd no longer has. --apiserver-stopped skips this check",
+	advice.Command("etcdha host stop apiserver"))
 
 // CheckNoAPIServer returns [fail.ErrUnsafe] if a kube-apiserver runs on this host or answers at url, which may be
 // empty. An apiserver that kept running during a restore would serve cached objects that no longer exist in etcd.
 func CheckNoAPIServer(ctx context.Context, url string) error {
 	if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
-		return fail.WithHint(fail.Unsafef("a kube-apiserver is running on this host (process %s)", pid), apiserverHint)
+		return fail.WithHint(fail.Unsafef("a kube-apiserver is running on this host (process %s)", pid), "%s", apiserverHint)
 	}
 	if url == "" {
 		return nil
@@ -64,7 +66,7 @@ func checkNotAnswering(ctx context.Context, url string) error {
 		_ = resp.Body.Close()
 	}
 
-	return fail.WithHint(fail.Unsafef("cannot restore while a kube-apiserver answers at %s", url), apiserverHint)
+	return fail.WithHint(fail.Unsafef("cannot restore while a kube-apiserver answers at %s", url), "%s", apiserverHint)
 }
 
 // speaksTLS reports whether err is a TLS error that proves that a server answered.

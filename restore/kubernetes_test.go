@@ -48,7 +48,7 @@ func TestAnyResponseCountsAsARunningAPIServer(t *testing.T) {
 			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot restore while a kube-apiserver answers at "+server.URL+"/" {
 				t.Errorf("error %v", err)
 			}
-			hint := fail.Hint(err)
+			hint := fail.Hint(err).Text
 			if !strings.HasPrefix(hint, "stop every kube-apiserver first") || !strings.Contains(hint, "--apiserver-stopped") {
 				t.Errorf("hint %q", hint)
 			}

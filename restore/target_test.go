@@ -77,7 +77,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 			if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), text) {
 				t.Errorf("error %v", err)
 			}
-			if !strings.Contains(fail.Hint(err), hint) {
+			if !strings.Contains(fail.Hint(err).Text, hint) {
 				t.Errorf("hint %q", fail.Hint(err))
 			}
 			wantTree(t, root, before)
@@ -95,7 +95,7 @@ func TestRunningEtcd(t *testing.T) {
 	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "data directory "+dir+" is in use by a running etcd" {
 		t.Errorf("error %v", err)
 	}
-	if !strings.HasPrefix(fail.Hint(err), "stop that etcd") {
+	if !strings.HasPrefix(fail.Hint(err).Text, "stop that etcd") {
 		t.Errorf("hint %q", fail.Hint(err))
 	}
 	wantTree(t, root, before)
@@ -112,7 +112,7 @@ func TestHintMakesRoomForRestore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	first := mustRestore(t, newSnapshot(t), options(dir, oneMember))
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(dir, oneMember))
-	if !strings.Contains(fail.Hint(err), "--set-aside") {
+	if !strings.Contains(fail.Hint(err).Text, "--set-aside") {
 		t.Fatalf("hint %q", fail.Hint(err))
 	}
 	o := options(dir, oneMember)

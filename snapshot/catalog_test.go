@@ -199,7 +199,7 @@ func TestProblemsAreListed(t *testing.T) {
 			if !errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.text) {
 				t.Errorf("problem %v", err)
 			}
-			if errors.Is(err, snapshot.ErrNewerFormat) && fail.Hint(err) != "it was written by a newer version: upgrade etcdha" {
+			if errors.Is(err, snapshot.ErrNewerFormat) && fail.Hint(err).Text != "it was written by a newer version: upgrade etcdha" {
 				t.Errorf("hint %q", fail.Hint(err))
 			}
 			_, err = catalog.Resolve(t.Context(), "20260102", nil)

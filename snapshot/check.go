@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -49,8 +50,8 @@ type Check struct {
 	// FilesUnread is set if no decryption key was tried because the backup's host files could not be read.
 	FilesUnread bool `json:"filesUnread,omitempty"`
 
-	// Hint says what to do about a Mismatch. It may be "", and is not stored.
-	Hint string `json:"-"`
+	// Hint says what to do about a Mismatch. It may be empty, and is not stored.
+	Hint advice.Hint `json:"-"`
 }
 
 // Checks are the checks of a verification or a rehearsal, in order.
@@ -65,7 +66,7 @@ func (cs Checks) Err() error {
 		}
 
 		err := fmt.Errorf("%s: %s", c.Name, c.Detail)
-		if c.Hint != "" {
+		if !c.Hint.IsZero() {
 			err = fail.WithHint(err, "%s", c.Hint)
 		}
 		errs = append(errs, err)

@@ -126,7 +126,7 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 		if !errors.Is(err, fail.ErrUsage) || err.Error() != want {
 			t.Errorf("error %v, want %s", err, want)
 		}
-		if hint := fail.Hint(err); hint != "specify endpoints from a single cluster" {
+		if hint := fail.Hint(err).Text; hint != "specify endpoints from a single cluster" {
 			t.Errorf("hint %q", hint)
 		}
 	}
@@ -233,7 +233,7 @@ func TestAMemberThatMayLackWritesIsRefused(t *testing.T) {
 			if text := "no member to take a snapshot from: m2 (" + member.url + ") " + test.reason; !strings.HasPrefix(err.Error(), text) {
 				t.Errorf("error %q, want %q", err, text)
 			}
-			if !strings.Contains(fail.Hint(err), "--emergency") {
+			if !strings.Contains(fail.Hint(err).Text, "--emergency") {
 				t.Errorf("hint %q", fail.Hint(err))
 			}
 			if m, err := c.Choose(t.Context(), true); err != nil || m.ID != leaderID {

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/internal/text"
@@ -122,8 +123,8 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 func (c *Catalog) withLeftoverHint(err error) error {
 	return fail.WithHint(err,
 		"this object is left over from a failed copy or save, and is not listed as a backup. For now, copy to another directory or prefix. "+
-			"After a day, and once any Object Lock has expired, remove the object with: etcdha snapshot prune --apply --store %s",
-		text.Quote(c.Store.String()))
+			"After a day, and once any Object Lock has expired, remove the object with: %s",
+		advice.Commandf("etcdha snapshot prune --apply --store %s", text.Quote(c.Store.String())))
 }
 
 // copyData copies the data object and the host files.
@@ -162,7 +163,8 @@ func (c *Catalog) checkPresent(ctx context.Context, b *Backup) error {
 	}
 
 	return fail.WithHint(fail.Verificationf("the backup exists in the destination, but its data is missing or has the wrong size"),
-		"remove the damaged objects by hand; to find them, run: etcdha snapshot verify %s --store %s", b.ID, text.Quote(c.Store.String()))
+		"remove the damaged objects by hand; to find them, run: %s",
+		advice.Commandf("etcdha snapshot verify %s --store %s", b.ID, text.Quote(c.Store.String())))
 }
 
 // copyRecords copies the reports and holds that the destination lacks. It skips damaged records and describes them in damaged.

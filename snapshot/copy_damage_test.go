@@ -60,7 +60,7 @@ func TestTargetChangesBytes(t *testing.T) {
 	c := newCopying(t)
 	data := func(key string) bool { return key == c.key("db.zst.age") }
 	_, err := c.copy(t, changing(c.to, data, func(b []byte) []byte { return flipped(b, 7) }))
-	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "prune --apply") {
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err).Text, "prune --apply") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 	c.wantNothingListed(t, "lied")

@@ -61,7 +61,7 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 		_, err := v.copyWith(t, there, snapshot.CopyOptions{Recipients: newAgeKey(t).recipients})
 		expect.ErrorIs(t, err, fail.ErrUnsafe)
 		expect.Contains(t, err, "not encrypted to the requested recipients")
-		expect.Equal(t, "hint", fail.Hint(err), "copy it to another directory or prefix")
+		expect.Equal(t, "hint", fail.Hint(err).Text, "copy it to another directory or prefix")
 	}
 
 	// What an interrupted plain copy has left does not stay beside the encrypted one, even if that was killed right after
@@ -73,7 +73,7 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 	v.wantEncrypted(t, plain, key)
 	plain.objects[data] = left
 	locked := &faulty{Store: plain, del: func(context.Context, string) error { return storage.ErrLocked }}
-	if _, err := v.copyWith(t, locked, o); !errors.Is(err, storage.ErrLocked) || fail.Hint(err) != "in memory:, delete "+data {
+	if _, err := v.copyWith(t, locked, o); !errors.Is(err, storage.ErrLocked) || fail.Hint(err).Text != "in memory:, delete "+data {
 		t.Errorf("unencrypted data that is locked: %v, hint %q", err, fail.Hint(err))
 	}
 	must.Get(v.copyWith(t, plain, o))
@@ -86,7 +86,7 @@ func TestACopyForOtherRecipients(t *testing.T) {
 	recipients := new(seal.Recipients)
 	must.Do(recipients.Add(key.recipient))
 	o := snapshot.CopyOptions{Recipients: recipients}
-	if _, err := v.copyWith(t, newMemory(), o); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "give --sign-key" {
+	if _, err := v.copyWith(t, newMemory(), o); !errors.Is(err, fail.ErrUsage) || fail.Hint(err).Text != "give --sign-key" {
 		t.Errorf("a signed backup without a key: %v", err)
 	}
 	o.SignKey = signKey(1)
@@ -108,7 +108,7 @@ func TestACopyForOtherRecipients(t *testing.T) {
 	o.SignKey = signKey(2)
 	withoutKeys.Identities = v.identities
 	_, err := withoutKeys.Copy(t.Context(), v.backups[0], newMemory(), o)
-	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "--verify-key") {
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err).Text, "--verify-key") {
 		t.Errorf("signed by another key: %v", err)
 	}
 	same := newMemory()
@@ -174,7 +174,8 @@ func TestAnEncryptedCopyThatFailsAndIsLocked(t *testing.T) {
 	if _, err := v.catalog(v.store).Copy(ctx, v.backups[0], locked, o); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: %v", err)
 	}
-	if _, err := v.copyWith(t, to, o); !errors.Is(err, storage.ErrExist) || !strings.Contains(fail.Hint(err), "For now, copy to another") {
+	if _, err := v.copyWith(t, to, o); !errors.Is(err, storage.ErrExist) ||
+		!strings.Contains(fail.Hint(err).Text, "For now, copy to another") {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
 	}
 }

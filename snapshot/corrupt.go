@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -29,7 +30,8 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	if len(majority) == 0 {
 		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is active, "+
 			"so a member is trusted only if a majority of the voters have the same data as that member. etcdha could not find such a majority"),
-			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency --endpoints=URL")
+			"compare the members: %s\nsave the data of one member: %s",
+			advice.Command("etcdha member status --hash"), emergencySave(advice.AnyURL))
 	}
 
 	return slices.DeleteFunc(members, func(m *Member) bool {

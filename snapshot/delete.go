@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
@@ -33,12 +34,13 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 	switch {
 	case len(p.Decisions) == 0:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: its metadata cannot be read", b.ID),
-			"etcdha snapshot verify %s", b.ID)
+			"%s", advice.Command("etcdha snapshot verify "+b.ID))
 	case p.Decisions[0].Keep:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
-			"if the backup is held (protected by etcdha snapshot hold), remove that protection with etcdha snapshot release ID. "+
+			"if the backup is held (protected by etcdha snapshot hold), remove that protection with %s. "+
 				"If the store has locked the backup, wait for the lock to expire. "+
-				"Otherwise, take and verify a newer backup: etcdha snapshot save && etcdha snapshot verify latest")
+				"Otherwise, take and verify a newer backup: %s",
+			advice.Command("etcdha snapshot release ID"), advice.Command("etcdha snapshot save && etcdha snapshot verify latest"))
 	}
 	return p, nil
 }

@@ -38,7 +38,7 @@ func TestFullDiskEndsSave(t *testing.T) {
 			if destination == "store" || destination == "out" {
 				hint = "choose a spool directory with more free space"
 			}
-			if fail.Hint(err) != hint {
+			if fail.Hint(err).Text != hint {
 				t.Errorf("hint %q", fail.Hint(err))
 			}
 			<-gone // the stream is closed, not abandoned

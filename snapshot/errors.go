@@ -17,4 +17,4 @@ var (
 
 // Hint returns advice on how to fix an error from any etcdha package, or "". The text may change between versions and
 // may mention command-line flags.
-func Hint(err error) string { return fail.Hint(err) }
+func Hint(err error) string { return fail.Hint(err).Text }

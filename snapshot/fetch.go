@@ -9,6 +9,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
@@ -125,9 +126,11 @@ func withIdentityHint(b *Backup, err error) error {
 		return err
 	}
 	return fail.WithHint(err, "give an identity (private key) whose public key has one of these fingerprints: %s\n"+
-		"to print the fingerprint of an age key: age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64\n"+
-		"to print the fingerprint of an ssh key: ssh-keygen -lf FILE",
-		strings.Join(b.Encryption.Recipients, ", "))
+		"to print the fingerprint of an age key: %s\n"+
+		"to print the fingerprint of an ssh key: %s",
+		strings.Join(b.Encryption.Recipients, ", "),
+		advice.Command(`age-keygen -y FILE | tr -d '\n' | openssl sha256 -binary | base64`),
+		advice.Command("ssh-keygen -lf FILE"))
 }
 
 // CheckStored verifies the stored object of a backup against the manifest. It needs no identity. It returns

@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -101,12 +102,12 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64,
 
 	err = fail.Usagef("no backup of cluster %s in %s contains revision %d", c.Cluster, c.Store, revision)
 	if len(nearest) == 0 {
-		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
+		return nil, fail.WithHint(err, "%s", listBackupsHint)
 	}
 
-	hint := "the nearest available revisions: " + strings.Join(nearest, ", ")
+	hint := advice.Hintf("the nearest available revisions: %s", strings.Join(nearest, ", "))
 	if before != nil && after == nil {
-		hint = liveHistoryHint + ". " + hint
+		hint = advice.Join(". ", liveHistoryHint, hint)
 	}
 	return nil, fail.WithHint(err, "%s", hint)
 }
@@ -136,9 +137,13 @@ func (c *Catalog) readAround(ctx context.Context, listed []Listing, revision int
 	return onlyOrdinary(all), err
 }
 
+// listBackupsHint is the hint for a backup that cannot be found.
+var listBackupsHint = advice.Hintf("check the cluster name, and list the backups: %s", advice.Command("etcdha snapshot list"))
+
 // liveHistoryHint is the hint for a requested time or revision that is later than the newest backup.
-const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. " +
-	"Leave the cluster running. Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
+var liveHistoryHint = advice.Hintf("a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. "+
+	"Leave the cluster running. Run %s with the same --store and --cluster, then repeat this command",
+	advice.Command("etcdha snapshot save"))
 
 // ResolveTime finds the first backup that started at or after the given time. If that backup's history does not include the
 // time, no other backup's history does: earlier backups end too early, and later backups reach no further into the past. See
@@ -169,7 +174,7 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, getLiveStatus f
 
 	err = fail.Usagef("no backup of cluster %s in %s was taken after %s", c.Cluster, c.Store, at.UTC().Format(time.RFC3339))
 	if len(backups) == 0 {
-		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
+		return nil, fail.WithHint(err, "%s", listBackupsHint)
 	}
 	newest := backups[len(backups)-1]
 	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", liveHistoryHint, newest.ID)

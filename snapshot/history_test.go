@@ -77,7 +77,7 @@ func TestResolveMoment(t *testing.T) {
 			"the same --store and --cluster, then repeat this command. " +
 			"the nearest available revisions: 600 (in 20260101T010000Z-r8-beef)",
 	} {
-		if _, err := c.ResolveRevision(t.Context(), revision, nil); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != want {
+		if _, err := c.ResolveRevision(t.Context(), revision, nil); !errors.Is(err, fail.ErrUsage) || fail.Hint(err).Text != want {
 			t.Errorf("revision %d: %v, hint %q", revision, err, fail.Hint(err))
 		}
 	}
@@ -89,7 +89,7 @@ func TestResolveMoment(t *testing.T) {
 		}
 	}
 	_, err := c.ResolveTime(t.Context(), start.Add(2*time.Hour), nil)
-	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "20260101T010000Z") {
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, "20260101T010000Z") {
 		t.Errorf("after the last backup: %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -70,7 +70,7 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 	}
 	if several := c.candidates(ctx, current); len(several) > 1 {
 		return "", fail.WithHint(c.ambiguityError(several), "specify a backup id instead of latest; "+lineageHint+
-			"\nif one cluster has replaced the others, accept its newest backup: etcdha snapshot accept ID")
+			"\nif one cluster has replaced the others, accept its newest backup: %s", acceptBackup)
 	}
 	return newest.name, nil
 }

@@ -92,7 +92,7 @@ func TestTimeBeforeTheLineage(t *testing.T) {
 	hint := "the store has other lineages: on the command line, select a lineage with --cluster NAME/LINEAGE"
 	expect.ErrorIs(t, err, fail.ErrUsage)
 	expect.Equal(t, "error", fmt.Sprint(err), text)
-	expect.Equal(t, "hint", fail.Hint(err), hint)
+	expect.Equal(t, "hint", fail.Hint(err).Text, hint)
 }
 
 // A backup is compared with the live cluster only if both have the same lineage.

@@ -260,7 +260,7 @@ func TestOldSnapshotIsRefused(t *testing.T) {
 	member.status.Header.Revision++
 	s := newSaving(t, member, "file and store")
 	err := s.mustFail("ends at revision 8, but member m1 (")
-	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "proxy") {
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err).Text, "proxy") {
 		t.Errorf("error %v (hint: %s)", err, fail.Hint(err))
 	}
 	s.wantUntouched()

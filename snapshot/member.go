@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -198,7 +199,7 @@ func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 	if !c.HasVoter() {
 		err := fail.Unsafef("no member to take a snapshot from: %s is a learner", c.Members[0])
 		return nil, fail.WithHint(fail.As(etcdclient.ErrLearner, err), "a learner may be far behind, so use the client URL of a voter\n"+
-			"if no voter is left, save the learner's data: etcdha snapshot save FILE --emergency --endpoints=%s", c.Members[0].Endpoint)
+			"if no voter is left, save the learner's data: %s", emergencySave(c.Members[0].Endpoint))
 	}
 
 	var committed uint64
@@ -225,7 +226,7 @@ func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 	}
 
 	return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: %s", strings.Join(refusals, "; ")),
-		"if quorum is lost, save the data of one surviving member: etcdha snapshot save FILE --emergency --endpoints=URL")
+		"if quorum is lost, save the data of one surviving member: %s", emergencySave(advice.AnyURL))
 }
 
 const (
@@ -309,4 +310,9 @@ func (m *Member) hashKV(ctx context.Context, revision int64, timeout time.Durati
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return m.maintenance().HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+}
+
+// emergencySave returns the command that saves the data of one member, even without quorum.
+func emergencySave(endpoint string) advice.Command {
+	return advice.Command("etcdha snapshot save FILE --emergency --endpoints=" + endpoint)
 }

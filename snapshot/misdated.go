@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
@@ -86,6 +87,7 @@ func (s *save) warnOfClock(t *target) {
 	if last.began().After(s.Now().Add(usualSkew)) {
 		s.Log.Warn("a stored backup is dated after this host's clock",
 			"store", t.Catalog.Store.String(), "id", last.ID, "now", s.started.UTC().Format(time.RFC3339),
-			"hint", "correct the clock. If it is right, remove the misdated backup: etcdha snapshot delete "+last.ID)
+			"hint", advice.Hintf("correct the clock. If it is right, remove the misdated backup: %s",
+				advice.Command("etcdha snapshot delete "+last.ID)))
 	}
 }

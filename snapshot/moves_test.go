@@ -145,7 +145,7 @@ func TestASilentOriginalIsAwaitedAfterChangesOfMembers(t *testing.T) {
 	store.commitWhole(original)
 
 	_, err := (&snapshot.Catalog{Store: store, Cluster: "prod"}).Resolve(t.Context(), snapshot.Latest, nil)
-	if !strings.Contains(fail.Hint(err), "snapshot accept") {
+	if !strings.Contains(fail.Hint(err).Text, "snapshot accept") {
 		t.Errorf("latest should ask, and name snapshot accept: %v", err)
 	}
 }

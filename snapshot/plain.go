@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -25,7 +26,7 @@ var ErrPlainBucket = fmt.Errorf("%w in a bucket", ErrUnencrypted)
 const KeyFile = "etcdha-key"
 
 // NewKeyCommand creates a key for backups. It uses ssh-keygen, because few hosts have age-keygen.
-const NewKeyCommand = "ssh-keygen -q -t ed25519 -N '' -f " + KeyFile
+const NewKeyCommand advice.Command = "ssh-keygen -q -t ed25519 -N '' -f " + KeyFile
 
 const plainHint = "to store the Secrets in plain text, give " + seal.NoRecipients + " in place of a public key"
 
@@ -40,8 +41,8 @@ func CheckPlainURL(rawURL string, o seal.Options) error {
 
 	return fail.WithHint(fail.As(fail.ErrUsage, ErrPlainBucket),
 		"add a public key to encryption.recipients in the configuration\n"+
-			"to create a key, run this line, and keep the file %s outside the cluster:\n  %s && cat %[1]s.pub\n%[3]s",
-		KeyFile, NewKeyCommand, plainHint)
+			"to create a key, run this line, and keep the file %s outside the cluster:\n  %s\n%s",
+		KeyFile, advice.Commandf("%s && cat %s.pub", NewKeyCommand, KeyFile), plainHint)
 }
 
 // CheckPlain returns [ErrUnencrypted] if data that is sealed with o would be stored unencrypted by accident. A bucket takes

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -133,7 +134,7 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	}
 	if w.IsNewcomer {
 		return fail.WithHint(fmt.Errorf("cannot prune %s in %s: %w", c.Cluster, c.Store, ErrOtherCluster),
-			"if the name belongs to this cluster, take a backup first: etcdha snapshot save")
+			"if the name belongs to this cluster, take a backup first: %s", advice.Command("etcdha snapshot save"))
 	}
 
 	problems := p.Problems

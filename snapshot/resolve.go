@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -81,7 +82,7 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 
 	if err == nil && found.Backup == nil {
 		err = fail.WithHint(fail.Usagef("no backup %q found for cluster %s in %s", s.Ref, c.Cluster, c.Store),
-			"check the cluster name, and list the backups: etcdha snapshot list")
+			"%s", listBackupsHint)
 	}
 	return found, err
 }
@@ -156,7 +157,7 @@ func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search)
 func (c *Catalog) explainNoMatch(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
 		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious (may lack data): backup %s %s", ref, b.ID, b.Suspicious),
-			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)
+			"to use the backup anyway, specify its id; if its data is correct, run: %s", advice.Command("etcdha snapshot accept "+b.ID))
 	}
 
 	if lineage != "" {

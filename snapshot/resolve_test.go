@@ -114,7 +114,7 @@ func TestUnreadableNewestBackup(t *testing.T) {
 		if !errors.Is(err, fail.ErrVerification) || !strings.HasPrefix(err.Error(), "the newest backup, "+newer+", cannot be read: ") {
 			t.Errorf("%s: error %v", ref, err)
 		}
-		if !strings.Contains(fail.Hint(err), "older backup, specify its id") {
+		if !strings.Contains(fail.Hint(err).Text, "older backup, specify its id") {
 			t.Errorf("%s: hint %q", ref, fail.Hint(err))
 		}
 	}

@@ -243,7 +243,7 @@ func TestSaveChecksItsOptionsBeforeTheStream(t *testing.T) {
 			if test.kind != nil && !errors.Is(err, test.kind) {
 				t.Errorf("error %v; want kind %v", err, test.kind)
 			}
-			if hint := fail.Hint(err); !strings.Contains(hint, test.hint) {
+			if hint := fail.Hint(err).Text; !strings.Contains(hint, test.hint) {
 				t.Errorf("hint %q", hint)
 			}
 			if n := member.snapshots.Load(); n != 0 {

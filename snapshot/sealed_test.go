@@ -196,7 +196,7 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 				t.Errorf("got the error %q, want the prefix %q", err, want)
 			}
 
-			keys, compare, _ := strings.Cut(fail.Hint(err), "\n")
+			keys, compare, _ := strings.Cut(fail.Hint(err).Text, "\n")
 			if keys != "give an identity (private key) whose public key has one of these fingerprints: "+b.Encryption.Recipients[0] ||
 				!strings.HasPrefix(compare, "to print the fingerprint of an age key: age-keygen -y FILE ") {
 				t.Errorf("%s: hint %q, %q", name, keys, compare)

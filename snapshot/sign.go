@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -96,8 +97,8 @@ func findKeys(name string, data []byte, kind string) (all [][]byte, _ error) {
 	return all, nil
 }
 
-const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out sign.pem, " +
-	"and openssl pkey -in sign.pem -pubout -out verify.pem"
+var keyHint = advice.Hintf("create a key pair with %s, and %s",
+	advice.Command("openssl genpkey -algorithm ed25519 -out sign.pem"), advice.Command("openssl pkey -in sign.pem -pubout -out verify.pem"))
 
 // invalidKeyError returns the error for an invalid key file. It does not quote the file's content, which may be secret.
 func invalidKeyError(name, want string) error {

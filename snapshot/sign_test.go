@@ -95,8 +95,8 @@ func wantNoKey(t *testing.T, what string, length int, data []byte, err error) {
 		return
 	}
 
-	said := err.Error() + fail.Hint(err)
-	if !strings.Contains(fail.Hint(err), "openssl ") {
+	said := err.Error() + fail.Hint(err).Text
+	if !strings.Contains(fail.Hint(err).Text, "openssl ") {
 		t.Errorf("%s: hint %q", what, fail.Hint(err))
 	}
 	for line := range strings.Lines(string(data)) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // acceptSuffix ends the name of a marker file that says that a user has accepted a backup despite signs of data loss. The
@@ -162,6 +164,8 @@ func onlySuspicious(backups []*Backup) []*Backup {
 	return slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return b.Kind != KindOrdinary || b.Trusted() })
 }
 
+const acceptBackup advice.Command = "etcdha snapshot accept ID"
+
 // WarnOfSuspicious logs a warning if resolving a backup reference, such as "latest", has skipped backups that seem to have
 // lost data. Its arguments are the reference, the backup that was chosen, and all backups newer than the chosen one, sorted
 // by time.
@@ -172,7 +176,7 @@ func (c *Catalog) WarnOfSuspicious(ref string, found *Backup, later []*Backup) {
 	}
 
 	newest := passed[len(passed)-1]
-	c.Log.Warn("using an older backup, because the newer backups are suspicious (they may lack data). "+
-		"If the data in a suspicious backup is correct, accept that backup with etcdha snapshot accept ID",
-		"asked", ref, "used", found.ID, "suspicious", len(passed), "newest", newest.ID, "reason", newest.Suspicious)
+	c.Log.Warn("using an older backup, because the newer backups are suspicious (they may lack data)",
+		"asked", ref, "used", found.ID, "suspicious", len(passed), "newest", newest.ID, "reason", newest.Suspicious,
+		"hint", advice.Hintf("if the data in a suspicious backup is correct, accept that backup with %s", acceptBackup))
 }

@@ -151,7 +151,7 @@ func TestLatestAfterALoss(t *testing.T) {
 
 	c.Lineage = "c1-bbbbbbbb"
 	_, err = c.Resolve(t.Context(), snapshot.Latest, nil)
-	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "etcdha snapshot accept "+idOf("20260105")) {
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, "etcdha snapshot accept "+idOf("20260105")) {
 		t.Errorf("of the new lineage: error %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -1,5 +1,7 @@
 package status
 
+import "github.com/etcdha/etcdha/internal/advice"
+
 // Audit is the result of the audit job, which checks whether the cluster's control plane is highly available.
 type Audit struct {
 	Summary string        `json:"summary"` // one-line description of the control plane
@@ -17,14 +19,26 @@ type AuditResult struct {
 	Verdict  string         `json:"verdict"` // one of [AuditVerdicts]
 	Findings []AuditFinding `json:"findings,omitempty"`
 	Note     string         `json:"note,omitempty"` // why the check was skipped, or what it needs in order to run
+
+	// Commands lists the commands in Note. Older versions of etcdha did not record it.
+	Commands []advice.Command `json:"commands,omitempty"`
 }
+
+// Advice returns the note with its commands.
+func (r AuditResult) Advice() advice.Hint { return advice.Hint{Text: r.Note, Commands: r.Commands} }
 
 // AuditFinding is a reason why a check did not pass.
 type AuditFinding struct {
 	Verdict string `json:"verdict"` // warn or fail
 	Text    string `json:"text"`
 	Remedy  string `json:"remedy"`
+
+	// Commands lists the commands in Remedy. Older versions of etcdha did not record it.
+	Commands []advice.Command `json:"commands,omitempty"`
 }
+
+// Advice returns the remedy with its commands.
+func (f AuditFinding) Advice() advice.Hint { return advice.Hint{Text: f.Remedy, Commands: f.Commands} }
 
 // AuditLoss describes how the failure of one host or zone would affect the control plane.
 type AuditLoss struct {

@@ -5,17 +5,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // Capture is the state of the task that writes etcd's change log to one store. Only the active daemon runs that task. On
 // the other daemons, only the Store field is set.
 type Capture struct {
-	Store     string
-	Complete  time.Time // the store has all changes before this time; zero if not known yet
-	Err, Hint string    // why changes are not being written to the store, and what to do
-	Refused   bool      // the error persists until someone changes the configuration or the store
-	Damage    string    // the most recent damage that this task found in the change log, or ""
+	Store    string
+	Complete time.Time   // the store has all changes before this time; zero if not known yet
+	Err      string      // why changes are not being written to the store
+	Hint     advice.Hint // what to do about Err
+	Refused  bool        // the error persists until someone changes the configuration or the store
+	Damage   string      // the most recent damage that this task found in the change log, or ""
 }
 
 // Log is the observed state of a store's change log. A store has a separate log for each history of the cluster, and a
@@ -89,7 +91,7 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v := Coverage{Capture: capture, Log: &s.Log}
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
 	if f := c.CaptureFailure(s.Name); f != nil {
-		v.Err, v.Hint = f.Err, f.Hint
+		v.Err, v.Hint = f.Err, f.Advice()
 	}
 
 	// Ignore the progress that the log's writer reports if the log that was read is broken or empty. The writer may be
@@ -193,15 +195,15 @@ func (v Coverage) code() string {
 
 // checkCaptures adds warnings for captures that fail, and for change logs that are behind, damaged or unreadable.
 func (j *judgement) checkCaptures() {
-	defaultHint := "on " + j.Active + ", " + daemonLogHint
+	defaultHint := advice.Hintf("on %s, %s", j.Active, daemonLogHint)
 	if j.Here {
 		defaultHint = daemonLogHint
 	} else if j.Active == "" {
-		defaultHint = "changes are captured only while the daemon runs: start the daemon, or check its log"
+		defaultHint = advice.Prose("changes are captured only while the daemon runs: start the daemon, or check its log")
 	}
 
 	for _, v := range j.Coverages(j.now) {
-		hint := cmp.Or(v.Hint, defaultHint)
+		hint := v.Hint.Or(defaultHint)
 		code := v.code()
 
 		switch {
@@ -216,11 +218,13 @@ func (j *judgement) checkCaptures() {
 		}
 
 		if v.Damage != "" {
-			j.addWithError(Warning, "to check whether you can restore to a point in time: etcdha snapshot verify --at TIME", v.Damage,
-				"the change log in the store %s is damaged", v.Store)
+			hint := advice.Hintf("to check whether you can restore to a point in time: %s",
+				advice.Command("etcdha snapshot verify --at TIME"))
+			j.addWithError(Warning, hint, v.Damage, "the change log in the store %s is damaged", v.Store)
 		}
 		if v.Log.Err != "" {
-			j.addWithError(Warning, "etcdha storage check URL", v.Log.Err, "the change log in the store %s cannot be read", v.Store)
+			hint := advice.Command("etcdha storage check URL").Hint()
+			j.addWithError(Warning, hint, v.Log.Err, "the change log in the store %s cannot be read", v.Store)
 		}
 	}
 }

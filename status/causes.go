@@ -149,7 +149,7 @@ func (j *judgement) shortQuorumLost(r Reason) Reason {
 	// Advise the user to start the stopped members, unless an etcdha command is working on the members. That command may
 	// be a recovery, which stops members on purpose.
 	if len(unreachable) > 0 && !j.HasPlannedWork {
-		r.Hint = advice.StartMajority + "\notherwise, " + r.Hint
+		r.Hint = advice.Hintf("%s\notherwise, %s", advice.StartMajority, r.Hint)
 	}
 	r.Text = r.Summary + ". The cluster accepts no writes"
 	return r
@@ -171,7 +171,7 @@ func (j *judgement) hasJustStarted() bool {
 
 func justStarted() Reason {
 	const text = "the daemon has just started"
-	hint := "this is normal; wait a minute, then check again: etcdha status\nif it lasts, " + daemonLogHint
+	hint := advice.Hintf("this is normal; wait a minute, then check again: %s\nif it lasts, %s", showStatus, daemonLogHint)
 
 	return Reason{Level: Warning, Text: text, Summary: text, Brief: text, Hint: hint, Kind: finding.DaemonStarting}
 }

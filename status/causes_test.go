@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/statustest"
@@ -54,12 +55,12 @@ func TestMissingBackupsInADirectoryLeadToTheActiveHost(t *testing.T) {
 	c.Daemons = status.Daemons{{Name: "cp1", Host: "cp1"}, {Name: "cp2", Host: "cp2"}}
 	c.Stores[1].Disk.Free = 1 << 40
 
-	if hint := status.Judge(c, statustest.Now).Causes[0].Hint; strings.Contains(hint, "cp2") {
+	if hint := status.Judge(c, statustest.Now).Causes[0].Hint; strings.Contains(hint.Text, "cp2") {
 		t.Errorf("with a bucket, the hint is %q", hint)
 	}
 
 	c.Stores = c.Stores[1:]
-	if hint := status.Judge(c, statustest.Now).Causes[0].Hint; !strings.Contains(hint, "cp2") {
+	if hint := status.Judge(c, statustest.Now).Causes[0].Hint; !strings.Contains(hint.Text, "cp2") {
 		t.Errorf("with only a directory, the hint is %q", hint)
 	}
 }
@@ -67,10 +68,10 @@ func TestMissingBackupsInADirectoryLeadToTheActiveHost(t *testing.T) {
 func TestAFullDBLeadsToTheRemedyOfTheInstaller(t *testing.T) {
 	c := statustest.In("store new", "production")
 	c.Members[0].DBSize = c.Members[0].Quota
-	c.Remedies.NearQuota = "edit the configuration of k3s"
+	c.Remedies.NearQuota = advice.Prose("edit the configuration of k3s")
 
 	reasons := status.Judge(c, statustest.Now).Reasons
-	if !slices.ContainsFunc(reasons, func(r status.Reason) bool { return r.Hint == c.Remedies.NearQuota }) {
+	if !slices.ContainsFunc(reasons, func(r status.Reason) bool { return r.Hint.Text == c.Remedies.NearQuota.Text }) {
 		t.Errorf("the reasons are %+v", reasons)
 	}
 }
@@ -78,9 +79,9 @@ func TestAFullDBLeadsToTheRemedyOfTheInstaller(t *testing.T) {
 func TestAnExpiredCertificateLeadsToTheRemedyOfTheInstaller(t *testing.T) {
 	c := statustest.In("store new", "production")
 	c.Certificates = []status.Certificate{{Name: "client", Expires: statustest.Now.AddDate(0, 0, -1)}}
-	c.Remedies.Renew = "run the playbook of Kubespray"
+	c.Remedies.Renew = advice.Prose("run the playbook of Kubespray")
 
-	if hint := status.Judge(c, statustest.Now).MainCause().Hint; !strings.HasPrefix(hint, c.Remedies.Renew) {
+	if hint := status.Judge(c, statustest.Now).MainCause().Hint; !strings.HasPrefix(hint.Text, c.Remedies.Renew.Text) {
 		t.Errorf("the hint is %q", hint)
 	}
 }

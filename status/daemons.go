@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // OnceSuffix is appended to the name of an instance that exists for one run only. An active instance never hands over to such
@@ -83,15 +85,15 @@ func (j *judgement) checkDaemons() {
 	}
 
 	if host := j.KnownDaemons().OnlyHost(); host != "" {
-		hint := "to set up or update the daemon on another node, run this on " + host + ": etcdha init --hosts HOST\n" +
-			"if another node already has a daemon, " + daemonLogHint
+		hint := advice.Hintf("to set up or update the daemon on another node, run this on %s: %s\n"+
+			"if another node already has a daemon, %s", host, initHost, daemonLogHint)
 		j.add(Warning, hint, "only %s has a working daemon: backups will stop if that host fails", host)
 		j.setBrief("only " + host + " has a working daemon")
 	}
 }
 
 // copyKeysHint is the remedy for hosts with different keys.
-const copyKeysHint = "to copy the keys to the other hosts, run this on a host that has the correct keys: etcdha init --hosts HOST"
+var copyKeysHint = advice.Hintf("to copy the keys to the other hosts, run this on a host that has the correct keys: %s", initHost)
 
 // checkDaemonKeys reports a danger if the daemons encrypt backups to different keys. This means that one daemon has
 // missed a key change. The daemons' keys must be compared, because the outdated daemon cannot see the problem in its own
@@ -128,8 +130,8 @@ func (j *judgement) checkDaemonConfigs() {
 			continue
 		}
 
-		hint := "on " + d.place() + ", correct what this command reports: etcdha daemon check\n" +
-			"if it reports nothing, the daemon has an older binary or other variables: restart it"
+		hint := advice.Hintf("on %s, correct what this command reports: %s\n"+
+			"if it reports nothing, the daemon has an older binary or other variables: restart it", d.place(), checkDaemon)
 		j.addWithError(Warning, hint, d.Rejection, "daemon %s has rejected its new configuration, and still uses the old one", d.Name)
 	}
 }

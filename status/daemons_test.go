@@ -34,7 +34,7 @@ func TestDaemonsOnOneHost(t *testing.T) {
 		test.change(&c)
 		reasons := status.Judge(c, statustest.Now).Reasons
 		isWarning := func(r status.Reason) bool {
-			return r.Level == status.Warning && strings.Contains(r.Hint, "on cp1: etcdha init --hosts HOST")
+			return r.Level == status.Warning && strings.Contains(r.Hint.Text, "on cp1: etcdha init --hosts HOST")
 		}
 		if slices.ContainsFunc(reasons, isWarning) != test.warns {
 			t.Errorf("%s: %+v", name, reasons)
@@ -49,7 +49,7 @@ func TestAHostThatMissedARestoreIsToldToRejoin(t *testing.T) {
 		if wasRestored {
 			c.Stores[0].Backups[0].Lineage = "earlier"
 		}
-		if hint := status.Judge(c, statustest.Now).Reasons[0].Hint; strings.Contains(hint,
+		if hint := status.Judge(c, statustest.Now).Reasons[0].Hint; strings.Contains(hint.Text,
 			"rejoin it to the cluster: etcdha recover") != wasRestored {
 			t.Errorf("restored: %t, hint: %s", wasRestored, hint)
 		}

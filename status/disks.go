@@ -6,6 +6,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -87,11 +88,11 @@ func (j *judgement) checkDisks() {
 		}
 
 		what := "etcd's disk"
-		hint := "free up space on the disk of " + d.Dir + ": etcd exits when it is full"
+		hint := advice.Hintf("free up space on the disk of %s: etcd exits when it is full", d.Dir)
 		if d.Store != "" {
 			what = "the disk of the store " + d.Store
-			hint = "free up space on the disk of " + d.Dir + ", or give that store its own keep in the configuration, and run: " +
-				"etcdha snapshot prune --apply --store " + text.Quote(d.Dir)
+			hint = advice.Hintf("free up space on the disk of %s, or give that store its own keep in the configuration, and run: %s",
+				d.Dir, advice.Commandf("etcdha snapshot prune --apply --store %s", text.Quote(d.Dir)))
 		}
 
 		figures := fmt.Sprintf("%s of %s are free", humanize.IBytes(uint64(d.Free)), humanize.IBytes(uint64(d.Size)))
@@ -102,8 +103,8 @@ func (j *judgement) checkDisks() {
 	}
 }
 
-const addStoreHint = "add a bucket, or a directory on another disk: etcdha init --add-store URL\n" +
-	"if etcdha runs in pods, add that store to their configuration instead"
+var addStoreHint = advice.Hintf("add a bucket, or a directory on another disk: %s\n"+
+	"if etcdha runs in pods, add that store to their configuration instead", advice.Command("etcdha init --add-store URL"))
 
 // checkOneDisk adds a warning if the loss of one disk would take the only member and all backups. It ignores the backups of
 // another tool, whose disk is unknown.

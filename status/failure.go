@@ -1,10 +1,10 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -27,14 +27,22 @@ type Failure struct {
 	Kind string `json:"kind"`
 	Err  string `json:"error"`
 	Hint string `json:"hint,omitempty"`
+
+	// Commands lists the commands in Hint. Older versions of etcdha did not publish it.
+	Commands []advice.Command `json:"commands,omitempty"`
 }
+
+// Advice returns the hint with its commands.
+func (f *Failure) Advice() advice.Hint { return advice.Hint{Text: f.Hint, Commands: f.Commands} }
 
 // IsLasting reports whether the attempts have kept failing for [AlertAfter].
 func (f *Failure) IsLasting() bool { return f.Last.Sub(f.First) >= AlertAfter }
 
 // AsJob returns the job as it would be if its run had ended with the latest attempt.
 func (f *Failure) AsJob() *Job {
-	return &Job{Name: f.Job, Last: &Record{Job: f.Job, Started: f.Last, Finished: f.Last, Kind: f.Kind, Error: f.Err, Hint: f.Hint}}
+	return &Job{Name: f.Job, Last: &Record{
+		Job: f.Job, Started: f.Last, Finished: f.Last, Kind: f.Kind, Error: f.Err, Hint: f.Hint, Commands: f.Commands,
+	}}
 }
 
 // IsUnrecorded reports whether f is the failure of a job whose last known run does not show it. That run is older than the
@@ -65,10 +73,10 @@ func (j *judgement) addFailedJob(job *Job) {
 
 	r := job.Last
 	level := Warning
-	hint := cmp.Or(r.Hint, j.manualRunHint(job.Name))
+	hint := r.Advice().Or(j.manualRunHint(job.Name))
 	if j.Disproves(job) {
 		level = Danger
-		hint = lines(r.Hint, j.manualRunHint(job.Name))
+		hint = advice.Lines(r.Advice(), j.manualRunHint(job.Name))
 	}
 
 	format := "%s failed %s"

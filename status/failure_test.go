@@ -33,7 +33,7 @@ func TestOneFailedAttemptEndsEverySafeState(t *testing.T) {
 				t.Fatalf("%s with %+v: got %+v, want one warning", s.Name, f, v)
 			}
 			expect.Contains(t, v.Reasons[0].Text, "access denied")
-			expect.Equal(t, s.Name+": hint", v.Reasons[0].Hint, "check the key")
+			expect.Equal(t, s.Name+": hint", v.Reasons[0].Hint.Text, "check the key")
 		}
 	}
 }

@@ -3,6 +3,8 @@ package status
 import (
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // checkGuards adds a warning if a member would bootstrap an empty cluster after the loss of its disk.
@@ -22,9 +24,10 @@ func (j *judgement) checkGuards() {
 		where = "on each of their hosts in turn"
 	}
 
-	hint := "run " + where + ": etcdha member guard"
+	hint := advice.Hintf("run %s: %s", where, advice.Command("etcdha member guard"))
 	if j.voterCount() == 2 {
-		hint += "\nif etcd is a static pod, add a third voter first: the guard restarts the pod, and two voters would lose quorum"
+		hint = advice.Hintf("%s\nif etcd is a static pod, add a third voter first: "+
+			"the guard restarts the pod, and two voters would lose quorum", hint)
 	}
 
 	all := strings.Join(names, ", ")

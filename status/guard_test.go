@@ -18,7 +18,7 @@ func TestOnlyTwoVotersMustGrowBeforeAPodIsGuarded(t *testing.T) {
 
 		var hints string
 		for _, reason := range status.Judge(c, statustest.Now).Reasons {
-			hints += reason.Hint
+			hints += reason.Hint.Text
 		}
 
 		expect.Contains(t, hints, "etcdha member guard")

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // This file decides in which order the checks of a cluster run, and turns the problems that they find into a [Verdict].
@@ -112,12 +114,12 @@ func (j *judgement) verdict() Verdict {
 	return v
 }
 
-func (j *judgement) add(l Level, hint, format string, args ...any) {
+func (j *judgement) add(l Level, hint advice.Hint, format string, args ...any) {
 	j.addWithError(l, hint, "", format, args...)
 }
 
 // addWithError records a problem. errorText is optional, and is appended to the problem's text.
-func (j *judgement) addWithError(l Level, hint, errorText, format string, args ...any) {
+func (j *judgement) addWithError(l Level, hint advice.Hint, errorText, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	j.reasons = append(j.reasons, Reason{
 		Level: l, Text: summary + withPrefix(": ", errorText), Hint: hint, Summary: summary, Brief: summary, Kind: format,

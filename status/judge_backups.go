@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -123,7 +124,7 @@ func (j *judgement) checkBackups() {
 	j.checkLastSlot()
 	latest := j.Latest(Listed)
 	if j.Job(jobname.Snapshot) == nil {
-		j.add(Warning, "set a schedule for the snapshot job", "no backups are scheduled")
+		j.add(Warning, advice.Prose("set a schedule for the snapshot job"), "no backups are scheduled")
 	}
 	if latest != nil {
 		j.checkProofs()
@@ -140,7 +141,8 @@ func (j *judgement) checkProofs() {
 	verified, _ := j.lastProofs()
 
 	if j.rehearsalFoundDamage() {
-		j.addWithError(Danger, lines(rehearse.Last.Hint, j.manualRunHint(rehearse.Name)), rehearse.Last.Error, "the last rehearsal failed")
+		hint := advice.Lines(rehearse.Last.Advice(), j.manualRunHint(rehearse.Name))
+		j.addWithError(Danger, hint, rehearse.Last.Error, "the last rehearsal failed")
 	}
 	if rehearse != nil {
 		j.checkProofAge(rehearse)
@@ -149,7 +151,7 @@ func (j *judgement) checkProofs() {
 		j.checkProofAge(verify)
 	}
 
-	const schedule = "set a schedule for the verify and rehearse jobs"
+	schedule := advice.Prose("set a schedule for the verify and rehearse jobs")
 	switch {
 	case verify != nil || rehearse != nil:
 	case verified.IsZero():
@@ -259,7 +261,8 @@ func (j *judgement) checkStores() {
 			// A store was still readable a short time ago, so the next attempt to read it may succeed.
 			level = Warning
 		}
-		j.addWithError(level, lines(s.Hint, j.testStoreHint()), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
+		hint := advice.Lines(s.Hint, j.testStoreHint())
+		j.addWithError(level, hint, s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
 		j.setBrief("no store can be read")
 		j.setTopic(finding.StoreDown, j.storeNames()...)
 		return
@@ -286,7 +289,7 @@ func (j *judgement) checkStores() {
 
 		j.checkWithheld(s)
 		if n := j.countUnexplained(s); n > 0 {
-			j.add(Warning, "to list the entries: etcdha snapshot list --store URL",
+			j.add(Warning, advice.Hintf("to list the entries: %s", advice.Command("etcdha snapshot list --store URL")),
 				"%s in the store %s cannot be read", english.Plural(n, "entry", "entries"), s.Name)
 		}
 
@@ -308,7 +311,7 @@ func (j *judgement) addUnreadable(s *Store) {
 		level = Danger
 	}
 
-	j.addWithError(level, lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
+	j.addWithError(level, advice.Lines(s.Hint, j.testStoreHint()), s.Err, "the store %s cannot be read", s.Name)
 	j.setTopic(finding.StoreDown, s.Name)
 }
 

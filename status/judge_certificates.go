@@ -1,9 +1,9 @@
 package status
 
 import (
-	"cmp"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -20,14 +20,15 @@ func (j *judgement) checkCertificates() {
 	for _, c := range j.Certificates {
 		level := c.Level(j.now)
 		verb := "expires"
-		renew := installer.Renew
+		renew := installer.Renew.Hint()
 		if !c.Expires.After(j.now) {
 			verb = "has expired"
 			renew = installer.RenewExpired
 		}
 
 		if level > Safe {
-			hint := cmp.Or(j.Remedies.Renew, renew) + "\nfor a CA, and the other certificates of the control plane, run: etcdha audit"
+			hint := advice.Hintf("%s\nfor a CA, and the other certificates of the control plane, run: %s",
+				j.Remedies.Renew.Or(renew), advice.Command("etcdha audit"))
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 			j.setTopic(c.code(j.now))
 		}

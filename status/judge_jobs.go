@@ -3,6 +3,7 @@ package status
 import (
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -17,7 +18,7 @@ const handoverTimeout = 2 * time.Minute
 // checkActiveDaemon adds a reason for a cluster without an active instance.
 func (j *judgement) checkActiveDaemon() {
 	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handoverTimeout {
-		hint := "no instance holds the election lock; " + daemonLogHint
+		hint := advice.Hintf("no instance holds the election lock; %s", daemonLogHint)
 		if j.QuorumLost(j.now) {
 			hint = quorumFirstHint
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
@@ -22,10 +23,10 @@ func (j *judgement) checkMembers() {
 		j.addWithError(Danger, j.Hint, j.Err, "etcd does not answer")
 		j.setTopic(finding.EtcdDown)
 	case j.Err != "":
-		j.addWithError(Danger, lines(j.rejoinHint(), lines(j.testConnectionHint(), j.Hint)), j.Err, "the members cannot be checked")
+		j.addWithError(Danger, advice.Lines(j.rejoinHint(), j.testConnectionHint(), j.Hint), j.Err, "the members cannot be checked")
 		j.setTopic(finding.EtcdUnchecked)
 	case j.Observed.IsZero() && j.isStarting(j.now):
-		j.add(Warning, "", "the members have not been checked yet")
+		j.add(Warning, advice.Hint{}, "the members have not been checked yet")
 		j.setNotYet()
 		return
 	case j.Observed.IsZero():
@@ -48,7 +49,7 @@ func (j *judgement) checkMembers() {
 // addEmptyDataDir reports that etcd is down and that its data directory on this host is empty. The message says nothing
 // about the data on other hosts, because only etcdha recover inspects their disks.
 func (j *judgement) addEmptyDataDir() {
-	hint := installer.EmptiedHint(cmp.Or(j.Remedies.Recover, installer.Recover))
+	hint := installer.EmptiedHint(j.Remedies.Recover.Or(installer.Recover))
 
 	j.addWithError(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on %s", j.EmptyDataDir, j.host())
 	j.setBrief("etcd's data is gone from " + j.host())
@@ -127,7 +128,8 @@ func (j *judgement) checkLeaderless() {
 
 	hint := j.Remedies.Quorum()
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
-		hint = lines("the other members have a quorum, so this member is cut off from them: "+installer.CheckPeers, memberStatusHint)
+		hint = advice.Hintf("the other members have a quorum, so this member is cut off from them: %s\n%s",
+			installer.CheckPeers, memberStatusHint)
 	}
 
 	since := Age(j.now.Sub(e.Since))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -45,7 +46,7 @@ func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 
 // checkBackupAge adds a reason if the cluster has no backup that is as recent as the schedule requires.
 func (j *judgement) checkBackupAge() {
-	hint := lines(j.manualRunHint(jobname.Snapshot), j.otherHostHint())
+	hint := advice.Lines(j.manualRunHint(jobname.Snapshot), j.otherHostHint())
 	latest := j.Latest(Listed)
 
 	switch {

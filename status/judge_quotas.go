@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/finding"
@@ -24,7 +23,7 @@ func (j *judgement) checkQuotas() {
 	}
 
 	for _, m := range j.Members {
-		hint := cmp.Or(j.Remedies.NearQuota, installer.Commands{}.NearQuota())
+		hint := j.Remedies.NearQuota.Or(installer.Commands{}.NearQuota())
 		if j.QuorumLost(j.now) {
 			hint = quorumFirstHint
 		}

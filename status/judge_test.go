@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -64,7 +65,7 @@ func TestHeadlineIsTheWorstReason(t *testing.T) {
 	if len(v.Reasons) != 5 {
 		t.Fatalf("got %d reasons, want 5: %+v", len(v.Reasons), v.Reasons)
 	}
-	if v.Reasons[0].Hint == "" {
+	if v.Reasons[0].Hint.IsZero() {
 		t.Errorf("the first reason has no hint: %+v", v.Reasons[0])
 	}
 	expect.Contains(t, v.Reasons[4].Text, "certificate")
@@ -172,7 +173,7 @@ func TestHintsWorkBesideDaemon(t *testing.T) {
 		"job overdue": "etcdha member defrag", "verification failed": "etcdha daemon --once verify-sample",
 	} {
 		v := status.Judge(statustest.In(situation, "production"), statustest.Now)
-		if hint := v.Reasons[0].Hint; !strings.Contains(hint, command) {
+		if hint := v.Reasons[0].Hint; !strings.Contains(hint.Text, command) {
 			t.Errorf("%s: the hint is %q", situation, hint)
 		}
 	}
@@ -214,7 +215,7 @@ func TestMemberCutOff(t *testing.T) {
 	want := "the other members have a quorum, so this member is cut off from them: " +
 		"check the network between the members, and their peer certificates\n" +
 		"to see the cause, and what to do: etcdha member status"
-	if got := status.Judge(statustest.In("cut off", "production"), statustest.Now).Reasons[0].Hint; got != want {
+	if got := status.Judge(statustest.In("cut off", "production"), statustest.Now).Reasons[0].Hint.Text; got != want {
 		t.Errorf("the hint is %q", got)
 	}
 }
@@ -232,7 +233,7 @@ func TestHintsNeedNoQuorumWhileItIsLost(t *testing.T) {
 	}
 	for _, r := range v.Reasons {
 		for _, command := range []string{"daemon --once", "member defrag", "member replace", "etcdha compact"} {
-			if strings.Contains(r.Hint, command) {
+			if strings.Contains(r.Hint.Text, command) {
 				t.Errorf("%s: %s", r.Text, r.Hint)
 			}
 		}
@@ -268,14 +269,15 @@ func TestEmergencyBackupIsNotLatest(t *testing.T) {
 func TestFindingReplacesAlarm(t *testing.T) {
 	c := statustest.In("alarm", "production")
 	c.Findings = []status.Finding{
-		{Severity: "critical", Code: "alarm-nospace", Member: "m1", Text: "the db of m1 has reached its quota", Remedy: "compact"},
+		{Severity: "critical", Code: "alarm-nospace", Member: "m1", Text: "the db of m1 has reached its quota",
+			Remedy: advice.Prose("compact")},
 	}
 	v := status.Judge(c, statustest.Now)
 	if len(v.Reasons) != 1 {
 		t.Fatalf("got %d reasons, want 1: %+v", len(v.Reasons), v.Reasons)
 	}
 	expect.Equal(t, "headline", v.Headline, c.Findings[0].Text)
-	expect.Equal(t, "hint", v.Reasons[0].Hint, "compact")
+	expect.Equal(t, "hint", v.Reasons[0].Hint.Text, "compact")
 }
 
 func TestAges(t *testing.T) {

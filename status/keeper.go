@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status/jobname"
 )
 
@@ -125,20 +126,20 @@ func (j *judgement) checkKeeper(found []Reason) {
 	}
 
 	host := j.keeper.place()
-	hint := host + " has a store that this host does not see; for details, run there: etcdha status"
+	hint := advice.Hintf("%s has a store that this host does not see; for details, run there: %s", host, showStatus)
 	j.add(j.keeper.Backups.Level, hint, "%s reports a problem with its backups or jobs", host)
 	j.setNotYet()
 }
 
 // otherHostHint returns a hint that the newest backups may be on the active daemon's host, for when that daemon has no report.
-// It returns "" unless all stores are directories and another daemon is active.
-func (j *judgement) otherHostHint() string {
+// The hint is empty unless all stores are directories and another daemon is active.
+func (j *judgement) otherHostHint() advice.Hint {
 	hasOtherWriter := j.Active != "" && !j.Here && j.hasSeveralHosts()
 	if !hasOtherWriter || len(j.directories()) < len(j.Stores) {
-		return ""
+		return advice.Hint{}
 	}
-	return "unless the hosts share the store's directory, only " + j.Active + " has the newest backups\n" +
-		"if this host is not " + j.Active + ", check there: etcdha status"
+	return advice.Hintf("unless the hosts share the store's directory, only %s has the newest backups\n"+
+		"if this host is not %s, check there: %s", j.Active, j.Active, showStatus)
 }
 
 // place returns the daemon's host, or its name if the host is unknown.

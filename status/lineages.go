@@ -3,6 +3,8 @@ package status
 import (
 	"slices"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // Lineage summarizes one lineage in a store. A lineage is a series of backups from one unbroken history of a cluster.
@@ -38,11 +40,12 @@ func (s *Store) EarlierLineages() (earlier []Lineage) {
 }
 
 // rejoinHint returns advice on rejoining the cluster if this host may have been down while the cluster was restored. In
-// that case, the etcd member on this host waits for peers that no longer exist. Otherwise rejoinHint returns "".
-func (j *judgement) rejoinHint() string {
+// that case, the etcd member on this host waits for peers that no longer exist. Otherwise the hint is empty.
+func (j *judgement) rejoinHint() advice.Hint {
 	wasRestored := slices.ContainsFunc(j.Stores, func(s Store) bool { return len(s.EarlierLineages()) > 0 })
-	if !wasRestored || j.Remedies.Recover != "" {
-		return ""
+	if !wasRestored || !j.Remedies.Recover.IsZero() {
+		return advice.Hint{}
 	}
-	return "if " + j.host() + " was down during a recovery or a rollback, rejoin it to the cluster: etcdha recover"
+	return advice.Hintf("if %s was down during a recovery or a rollback, rejoin it to the cluster: %s",
+		j.host(), advice.Command("etcdha recover"))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -143,9 +144,10 @@ func (s *Store) Suspicious() *Backup {
 }
 
 // SuspiciousHint says what to do about a suspicious backup in a store.
-func (s *Store) SuspiciousHint(b *Backup) string {
-	return "find out why data is missing; to get it back, roll back the whole cluster with etcdha recover --at TIME; " +
-		"if the data was deleted on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
+func (s *Store) SuspiciousHint(b *Backup) advice.Hint {
+	return advice.Hintf("find out why data is missing; to get it back, roll back the whole cluster with %s; "+
+		"if the data was deleted on purpose, accept the backup in the store %s: %s",
+		advice.Command("etcdha recover --at TIME"), s.Name, advice.Commandf("etcdha snapshot accept %s", b.ID))
 }
 
 // checkDataLoss adds a danger if the cluster has lost data. Otherwise it adds a warning for each store whose newest backup is suspicious.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -40,7 +41,7 @@ const (
 	maxNamed = 24
 )
 
-const stopWriterHint = "stop the program that saves such backups, such as an old CronJob, or give it this configuration"
+var stopWriterHint = advice.Prose("stop the program that saves such backups, such as an old CronJob, or give it this configuration")
 
 // checkMismatches adds a warning for each store whose newest backup is not encrypted and signed as configured, or to which
 // another writer keeps saving such backups.
@@ -50,16 +51,16 @@ func (j *judgement) checkMismatches() {
 		all := j.written(s)
 
 		if others := j.ofOtherWriter(s); len(others) > 0 {
-			j.addMismatch(s, others[len(others)-1], lines(stopWriterHint, s.replaceHint(others)))
+			j.addMismatch(s, others[len(others)-1], advice.Lines(stopWriterHint, s.replaceHint(others)))
 			j.setKind(ReasonOtherWriter)
 		} else if len(all) > 0 && all[len(all)-1].Mismatch != AsConfigured {
-			j.addMismatch(s, all[len(all)-1], "take a backup with the configured keys: etcdha snapshot save\n"+
-				"unless you have just changed the keys, also "+stopWriterHint)
+			j.addMismatch(s, all[len(all)-1], advice.Hintf("take a backup with the configured keys: %s\n"+
+				"unless you have just changed the keys, also %s", saveSnapshot, stopWriterHint))
 		}
 	}
 }
 
-func (j *judgement) addMismatch(s *Store, b Backup, hint string) {
+func (j *judgement) addMismatch(s *Store, b Backup, hint advice.Hint) {
 	j.add(Warning, hint, "backup %s in the store %s is %s: it was saved %s", b.ID, s.Name, b.Mismatch, b.Writer)
 	j.setBrief("a backup is " + b.Mismatch.String())
 }
@@ -128,18 +129,19 @@ func (j *judgement) isNewestRefused() bool {
 }
 
 // replaceHint returns a hint with the line that deletes backups. A backup can be deleted only after a newer one is verified.
-func (s *Store) replaceHint(backups []Backup) string {
+func (s *Store) replaceHint(backups []Backup) advice.Hint {
 	var ids []string
 	for _, b := range backups[max(len(backups)-maxNamed, 0):] {
 		ids = append(ids, text.Quote(b.ID))
 	}
 
 	store := " --store " + text.Quote(s.URL)
-	remove := "etcdha snapshot delete $id" + store
+	remove := advice.Commandf("etcdha snapshot delete $id%s", store)
 	if slices.ContainsFunc(backups, s.refuses) {
 		remove += " --verify-key none"
 	}
 
-	return "then replace its " + english.PluralWord(len(backups), "backup", "") + ": etcdha snapshot save && etcdha snapshot verify latest" +
-		store + " && (for id in " + strings.Join(ids, " ") + "; do " + remove + " || exit; done)"
+	replace := advice.Commandf("etcdha snapshot save && etcdha snapshot verify latest%s && (for id in %s; do %s || exit; done)",
+		store, strings.Join(ids, " "), remove)
+	return advice.Hintf("then replace its %s: %s", english.PluralWord(len(backups), "backup", ""), replace)
 }

@@ -73,7 +73,7 @@ func TestBackupsThatDifferFromTheConfiguration(t *testing.T) {
 			expect.Equal(t, "text", r.Text, test.text)
 			expect.Contains(t, r.Hint, "etcdha snapshot save")
 			expect.Equal(t, "is of another writer", r.Kind == status.ReasonOtherWriter, test.deletes != "")
-			expect.Equal(t, "the hint deletes", strings.Contains(r.Hint, "for id in "+test.deletes+";"), test.deletes != "")
+			expect.Equal(t, "the hint deletes", strings.Contains(r.Hint.Text, "for id in "+test.deletes+";"), test.deletes != "")
 		})
 	}
 }

@@ -3,6 +3,8 @@ package status
 import (
 	"fmt"
 	"slices"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // Namesake is another cluster that saves backups under this cluster's name. It may be a clone, a restored copy, or an
@@ -19,9 +21,9 @@ func (s *Store) NamesakeText(n Namesake) string {
 }
 
 // Hint says how to resolve the name conflict.
-func (Namesake) Hint() string {
-	return "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename:\n" +
-		"etcdha snapshot save\netcdha snapshot accept latest"
+func (Namesake) Hint() advice.Hint {
+	return advice.Hintf("rename one of the two clusters in its etcdha configuration; "+
+		"then run this on the cluster that you did not rename:\n%s\n%s", saveSnapshot, acceptLatest)
 }
 
 func (c *Cluster) hasNamesake() bool {

@@ -4,15 +4,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status/jobname"
 )
 
 // Withheld describes a newest backup that its store lists, but does not deliver. The zero value means that it was delivered.
 type Withheld struct {
-	ID        string
-	Err, Hint string
-	Since     time.Time // when the first of the consecutive reads failed
+	ID    string
+	Err   string
+	Hint  advice.Hint
+	Since time.Time // when the first of the consecutive reads failed
 }
 
 // CanRestore reports whether the last read of the store is recent and has worked, also for the newest backup.
@@ -32,7 +34,7 @@ func (j *judgement) checkWithheld(s *Store) {
 		level = Danger
 	}
 
-	hint := lines(w.Hint, "to try again: etcdha snapshot verify "+w.ID)
+	hint := advice.Lines(w.Hint, advice.Hintf("to try again: %s", verifyBackup(w.ID)))
 	j.addWithError(level, hint, w.Err, "the newest backup in %s cannot be read", s.Name)
 	j.setTopic(finding.StoreDown, s.Name)
 }
@@ -42,7 +44,7 @@ func (j *judgement) checkWithheld(s *Store) {
 func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) []Reason {
 	j := &judgement{Cluster: &Cluster{Observation: Observation{Stores: []Store{s}}}, now: now}
 	// The hints print no line that saves, because only the usual line has the right keys and connection.
-	const findWriter = "run the cron line or the CronJob that takes the backups, and read its output"
+	findWriter := advice.Prose("run the cron line or the CronJob that takes the backups, and read its output")
 
 	b := s.Latest(Failed)
 	switch {
@@ -51,11 +53,13 @@ func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) 
 	case len(s.Backups) == 0:
 		j.add(Danger, findWriter, "there is no backup")
 	case b == nil:
-		j.add(Warning, "check the clocks of this host and of the host that takes the backups", "the newest backup is dated in the future")
+		hint := advice.Prose("check the clocks of this host and of the host that takes the backups")
+		j.add(Warning, hint, "the newest backup is dated in the future")
 	case b.Rung == Failed:
-		j.add(Danger, "to see what is wrong: etcdha snapshot verify "+b.ID+"\nthen take a new backup", "the newest backup is damaged")
+		j.add(Danger, advice.Hintf("to see what is wrong: %s\nthen take a new backup", verifyBackup(b.ID)), "the newest backup is damaged")
 	case now.Sub(b.Started) > maxAge:
-		j.add(Danger, lines(findWriter, "if that age is normal, raise --max-age"), "the newest backup is too old: %s", Age(now.Sub(b.Started)))
+		hint := advice.Hintf("%s\nif that age is normal, raise --max-age", findWriter)
+		j.add(Danger, hint, "the newest backup is too old: %s", Age(now.Sub(b.Started)))
 	}
 
 	j.checkWithheld(&s)
@@ -63,7 +67,7 @@ func JudgeNewest(s Store, lastRun *Record, maxAge time.Duration, now time.Time) 
 
 	hasFailed := lastRun != nil && !lastRun.Passed
 	if hasFailed && (b == nil || lastRun.Finished.After(b.Started)) {
-		j.addWithError(Warning, lastRun.Hint, lastRun.Error, "the last scheduled backup failed %s", Relative(lastRun.Finished, now))
+		j.addWithError(Warning, lastRun.Advice(), lastRun.Error, "the last scheduled backup failed %s", Relative(lastRun.Finished, now))
 	}
 	return j.reasons
 }
@@ -89,8 +93,8 @@ func (j *judgement) checkLastSlot() {
 	usual := Period{newest.Started, newest.Finished}.Length()
 	due := j.now.Add(-job.Jitter - startAllowance - 2*usual)
 	if job.Slots.Between(later(newest.Started, j.Since), due, 1) > 0 {
-		hint := lines("read the log of the daemon or of the CronJob", j.manualRunHint(job.Name))
-		j.add(Warning, lines(hint, j.otherHostHint()), "the last scheduled backup has not arrived: the newest one is %s old",
+		hint := advice.Lines(advice.Prose("read the log of the daemon or of the CronJob"), j.manualRunHint(job.Name), j.otherHostHint())
+		j.add(Warning, hint, "the last scheduled backup has not arrived: the newest one is %s old",
 			Age(j.now.Sub(newest.Started)))
 		j.setBrief("the last scheduled backup has not arrived")
 		j.setTopic(finding.BackupOverdue)

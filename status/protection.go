@@ -1,10 +1,12 @@
 package status
 
+import "github.com/etcdha/etcdha/internal/advice"
+
 // credentialsWarning is how long before a store's credentials expire a warning appears. The alert uses the same threshold.
 const credentialsWarning = 14 * day
 
-const tamperingHint = "the backups can still be restored; replace the store's credentials, and follow docs/locks.md\n" +
-	"to copy the backups to a new store: etcdha snapshot copy --all --to URL"
+var tamperingHint = advice.Hintf("the backups can still be restored; replace the store's credentials, and follow docs/locks.md\n"+
+	"to copy the backups to a new store: %s", advice.Command("etcdha snapshot copy --all --to URL"))
 
 // checkProtection adds reasons for stores that were tampered with, and for store credentials that expire soon.
 func (j *judgement) checkProtection() {
@@ -19,7 +21,8 @@ func (j *judgement) checkProtection() {
 		}
 
 		if left := s.Expires.Sub(j.now); 0 < left && left < credentialsWarning {
-			j.add(Warning, "give the store a new SAS token", "the credentials for store %s expire %s", s.Name, Relative(s.Expires, j.now))
+			hint := advice.Prose("give the store a new SAS token")
+			j.add(Warning, hint, "the credentials for store %s expire %s", s.Name, Relative(s.Expires, j.now))
 		}
 	}
 }

@@ -1,10 +1,10 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -34,7 +34,8 @@ type Restore struct {
 	Unopened bool
 
 	// Err explains why the restore would fail, and Hint says what to do. If Err is set, the fields above are zero.
-	Err, Hint string
+	Err  string
+	Hint advice.Hint
 
 	// Asks is true if the restore fails only because the store has several lineages (histories of the cluster), and the
 	// user must choose one.
@@ -62,25 +63,27 @@ func (j *judgement) checkRestore() {
 		j.add(Danger, KeyHint, "%s cannot verify or restore any backup: %s", j.host(), j.KeyErr)
 		j.setBrief(j.host() + " cannot verify or restore any backup")
 	case r.Unknown:
-		j.addWithError(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
+		hint := r.Hint.Or(advice.Command("etcdha storage check").Hint())
+		j.addWithError(Warning, hint, r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
 	case r.Asks && j.hasNamesake():
 		// Add nothing here, because checkNamesakes reports that another cluster uses the same name.
 	case r.Asks:
-		j.addWithError(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
-			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
-			r.Err, "a restore cannot choose a backup automatically")
+		hint := advice.Hintf("to see the backups of each cluster with this name: %s\n"+
+			"to restore from this cluster, even if the other one is the original: %s", advice.Command("etcdha snapshot list"), acceptLatest)
+		j.addWithError(Warning, hint, r.Err, "a restore cannot choose a backup automatically")
 	case r.IsUnsigned && j.isNewestRefused():
 		// The next backup with the right keys ends this problem, so a danger would come and go with each turn of the other writer.
 		j.addWithError(Warning, r.Hint, r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":
-		j.addWithError(Danger, lines(r.Hint, "to check the backup: etcdha snapshot verify now"), r.Err, "a restore would fail")
+		hint := advice.Lines(r.Hint, advice.Hintf("to check the backup: %s", advice.Command("etcdha snapshot verify now")))
+		j.addWithError(Danger, hint, r.Err, "a restore would fail")
 	case r.OfOther:
 		j.add(Danger, j.manualRunHint(jobname.Snapshot), "a restore would use backup %s, which belongs to another cluster", r.Backup.ID)
 		j.setBrief("a restore would use another cluster's backup")
 		return
 	case r.Unopened:
-		j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
+		j.add(Danger, j.wrongKeysHint(),
 			"%s's keys cannot decrypt the newest backup, %s in the store %s", j.host(), r.Backup.ID, r.Store)
 		j.setBrief(j.host() + "'s keys cannot decrypt the newest backup")
 	}
@@ -88,10 +91,16 @@ func (j *judgement) checkRestore() {
 	j.checkRecoveryKey()
 }
 
+// wrongKeysHint says what to do if the newest backup is encrypted to the wrong keys.
+func (j *judgement) wrongKeysHint() advice.Hint {
+	return advice.Hintf("%s\nif all hosts already have the correct keys: %s", copyKeysHint, j.manualRunHint(jobname.Snapshot))
+}
+
 // checkRecoveryKey adds a reason if new backups could not be decrypted after the loss of all hosts.
 func (j *judgement) checkRecoveryKey() {
-	hint := "add the recovery key to recipients on every host; if you replaced it on purpose, set recoveryRecipient to the new key\n" +
-		"then take a backup: " + j.manualRunHint(jobname.Snapshot)
+	hint := advice.Hintf("add the recovery key to recipients on every host; "+
+		"if you replaced it on purpose, set recoveryRecipient to the new key\n"+
+		"then take a backup: %s", j.manualRunHint(jobname.Snapshot))
 
 	key := j.Keys.Recovery
 	b := &j.Restore.Backup
@@ -106,7 +115,7 @@ func (j *judgement) checkRecoveryKey() {
 		j.add(Danger, hint, "the recovery key is not a recipient: it cannot decrypt new backups")
 		j.setBrief("the recovery key is not a recipient")
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
-		j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
+		j.add(Danger, j.wrongKeysHint(),
 			"the recovery key cannot decrypt the newest backup, %s in the store %s", b.ID, j.Restore.Store)
 		j.setBrief("the recovery key cannot decrypt the newest backup")
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -63,7 +64,7 @@ type Cluster struct {
 type Observation struct {
 	Observed time.Time // when the members were last observed; zero if never
 	Err      string    // error of the last observation of the members, if any
-	Hint     string
+	Hint     advice.Hint
 	IsDown   bool // the observation failed because no endpoint accepts connections
 
 	// EmptyDataDir is the path of etcd's data directory on this host. It is set only if etcd is down and the directory
@@ -154,7 +155,7 @@ type Finding struct {
 	Involves string
 
 	Text   string
-	Remedy string
+	Remedy advice.Hint
 
 	// Planned is true if a running etcdha command is expected to cause this finding, for example by restarting a member.
 	// Only a command that holds a lock counts.
@@ -179,7 +180,7 @@ type Store struct {
 	// Err explains why the store could not be read. In that case, Backups holds the last known backups.
 	Err string
 
-	Hint    string
+	Hint    advice.Hint
 	Backups []Backup // oldest first; includes backups from before the cluster was restored
 	History []Period // periods that allow a point-in-time restore, oldest first
 	Log     Log
@@ -210,11 +211,12 @@ type Store struct {
 // Tampering describes the backups that someone has deleted or overwritten in a store. It includes a backup only if an
 // object lock still protects the original versions of the backup's objects.
 type Tampering struct {
-	Searched  bool // the last search for tampering succeeded
-	Backups   int
-	Changes   int    // number of affected change log objects
-	What      string // describes what was done to the objects, and when
-	Err, Hint string // why the search for tampering failed; set only if the store has object locks
+	Searched bool // the last search for tampering succeeded
+	Backups  int
+	Changes  int         // number of affected change log objects
+	What     string      // describes what was done to the objects, and when
+	Err      string      // why the search for tampering failed; set only if the store has object locks
+	Hint     advice.Hint // what to do about Err
 }
 
 // Period is the time between two moments.
@@ -356,7 +358,7 @@ type Trouble struct {
 	First   time.Time
 
 	Err  string
-	Hint string
+	Hint advice.Hint
 }
 
 // Emergency describes an outage in which the member on this host has no leader.
@@ -388,6 +390,9 @@ type Record struct {
 	Unlocked bool         `json:"unlocked,omitempty"` // the job ran without a lock because of an etcd alarm
 	Etcdha   string       `json:"etcdha"`
 
+	// Commands lists the commands in Hint. Older versions of etcdha did not record it.
+	Commands []advice.Command `json:"commands,omitempty"`
+
 	// Schedule is the job's schedule and time zone at the time of the run. Older versions of etcdha did not record it.
 	Schedule string `json:"schedule,omitempty"`
 
@@ -404,3 +409,6 @@ type Record struct {
 	// failure notification. If the next run also fails, that run sends a notification again.
 	Undelivered bool `json:"undelivered,omitempty"`
 }
+
+// Advice returns the hint with its commands.
+func (r *Record) Advice() advice.Hint { return advice.Hint{Text: r.Hint, Commands: r.Commands} }

@@ -1,5 +1,7 @@
 package status
 
+import "github.com/etcdha/etcdha/internal/advice"
+
 // This file defines the result of [Judge].
 
 // Level is the severity of a state.
@@ -38,7 +40,7 @@ type Verdict struct {
 type Reason struct {
 	Level Level
 	Text  string
-	Hint  string // how to solve the problem; may be empty
+	Hint  advice.Hint // how to solve the problem; may be empty
 
 	Summary string // Text without the underlying error message
 	Brief   string // one short sentence that omits numbers and consequences

@@ -29,7 +29,7 @@ func ParseMinFree(text string) (float64, error) {
 func minFree(r *reader, v value) (float64, bool) {
 	share, err := ParseMinFree(v.text)
 	if err != nil {
-		r.reject(v, v.describe(err), fail.Hint(err))
+		r.reject(v, v.describe(err), fail.Hint(err).Text)
 	}
 	return share, err == nil
 }

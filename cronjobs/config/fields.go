@@ -90,7 +90,7 @@ func durationKey(name string, field *time.Duration) key {
 	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
 		d, err := schedule.ParseDuration(v.text)
 		if err != nil {
-			r.reject(v, v.describe(err), fail.Hint(err))
+			r.reject(v, v.describe(err), fail.Hint(err).Text)
 		}
 		return d, err == nil
 	})

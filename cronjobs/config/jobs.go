@@ -137,7 +137,7 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 
 	p := r.parsedSchedule(spec.text, timeZone)
 	if p.err != nil {
-		r.reject(spec, spec.describe(p.err), fail.Hint(p.err))
+		r.reject(spec, spec.describe(p.err), fail.Hint(p.err).Text)
 		return job
 	}
 	job.Schedule = p.schedule

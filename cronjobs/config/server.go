@@ -58,7 +58,7 @@ func (r *reader) checkSocket(s *Server, listen value, path string) {
 	if !filepath.IsAbs(path) {
 		r.reject(listen, "the socket path must be absolute", "write three slashes, as in unix:///run/etcdha/daemon.sock")
 	} else if err := socket.CheckPath(path); err != nil {
-		r.reject(listen, "the socket path is too long", fail.Hint(err))
+		r.reject(listen, "the socket path is too long", fail.Hint(err).Text)
 	}
 
 	for _, file := range []*string{&s.CertFile, &s.KeyFile, &s.ClientCAFile} {

@@ -145,7 +145,7 @@ func (r *reader) checkStore(store *Store, secretValue func(name string) value) {
 // checkURL validates the URL of a store. It also resolves relative paths in the URL against the directory of the configuration.
 func (r *reader) checkURL(store *Store, address value) {
 	if err := kinds.CheckPlace(address.text, r.inDir("")); err != nil {
-		r.reject(address, err.Error(), fail.Hint(err))
+		r.reject(address, err.Error(), fail.Hint(err).Text)
 		return
 	}
 
@@ -158,7 +158,7 @@ func (r *reader) checkURL(store *Store, address value) {
 
 	switch _, _, err := kind.Parse(u); {
 	case err != nil:
-		r.reject(address, err.Error(), cmp.Or(fail.Hint(err), "write for example "+kind.Example))
+		r.reject(address, err.Error(), cmp.Or(fail.Hint(err).Text, "write for example "+kind.Example))
 	case !strings.Contains(address.text, "://"):
 		store.URL = r.inDir(address.text)
 		if strings.Contains(store.URL, ":") && !filepath.IsAbs(store.URL) {

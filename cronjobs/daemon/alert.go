@@ -1,10 +1,12 @@
 package daemon
 
 import (
+	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 const (
@@ -38,6 +40,32 @@ type alert struct {
 	Confirmed time.Time `json:"confirmed,omitzero"`
 
 	Witnesses []witness `json:"witnesses"`
+}
+
+// alertFields is an [alert] without its JSON methods.
+type alertFields alert
+
+// storedAlert is the JSON form of an [alert]. Another daemon may send the event, and needs its commands to select the cluster in them.
+type storedAlert struct {
+	alertFields
+	Commands []advice.Command `json:"commands,omitempty"`
+}
+
+// MarshalJSON encodes the alert with the commands of its event's hint.
+func (a alert) MarshalJSON() ([]byte, error) {
+	return json.Marshal(storedAlert{alertFields(a), a.Event.Hint.Commands})
+}
+
+// UnmarshalJSON decodes an alert. An alert of an older version has no commands.
+func (a *alert) UnmarshalJSON(data []byte) error {
+	var stored storedAlert
+	if err := json.Unmarshal(data, &stored); err != nil {
+		return err
+	}
+
+	*a = alert(stored.alertFields)
+	a.Event.Hint.Commands = stored.Commands
+	return nil
 }
 
 func (a *alert) isOpen() bool {

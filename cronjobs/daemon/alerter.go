@@ -240,7 +240,7 @@ func (t *alerter) publish(events []notify.Event) {
 		}
 
 		switch {
-		case slices.Contains(events, a.Event), eventKeyOf(last) == eventKeyOf(a.Event):
+		case slices.ContainsFunc(events, a.Event.Equal), eventKeyOf(last) == eventKeyOf(a.Event):
 		case isFiring:
 			t.sender.Repeat(a.Event)
 		case !wasQueued || t.findOpen(t.alerts, a.topic()) != nil:

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -18,7 +19,8 @@ func memberDown(isPlanned bool) func(*status.Cluster) {
 			c.Jobs = append(c.Jobs, status.Job{Name: jobname.Health})
 		}
 		c.Findings = []status.Finding{
-			{Severity: "warning", Code: "member-down", Member: "m3", Text: "m3 does not answer", Remedy: "replace it", Planned: isPlanned},
+			{Severity: "warning", Code: "member-down", Member: "m3", Text: "m3 does not answer",
+				Remedy: advice.Prose("replace it"), Planned: isPlanned},
 		}
 	}
 }
@@ -36,7 +38,7 @@ func TestADeadMemberIsReportedBeforeTheNextSlot(t *testing.T) {
 		t.Fatalf("got %d events of the next active daemon, want 1: %+v", len(s.events), s.events)
 	}
 	expect.Equal(t, "instance", s.events[0].Instance, "cp2")
-	expect.Equal(t, "hint", s.events[0].Hint, "replace it")
+	expect.Equal(t, "hint", s.events[0].Hint.Text, "replace it")
 }
 
 func TestDownMemberIsReportedWhenPlannedWorkEnds(t *testing.T) {
@@ -58,7 +60,7 @@ func TestDownMemberIsReportedWhenPlannedWorkEnds(t *testing.T) {
 func TestRemovedHostReportsItsRemovalOnce(t *testing.T) {
 	s, _, _, cp3 := newSite(t)
 	cp3.local = func(c *status.Cluster) {
-		c.Findings = []status.Finding{{Severity: "warning", Code: "host-left", Text: "cp3 has left", Remedy: "clean it up"}}
+		c.Findings = []status.Finding{{Severity: "warning", Code: "host-left", Text: "cp3 has left", Remedy: advice.Prose("clean it up")}}
 		c.Stores = slices.Clone(c.Stores)
 		for i := range c.Stores {
 			c.Stores[i].Err = "the credentials were revoked"
@@ -77,7 +79,8 @@ func healthFails(s *site, findings ...string) func(*status.Cluster) {
 		c.Job(jobname.Health).Last, c.Findings = run, nil
 		for _, f := range findings {
 			code, member, _ := strings.Cut(f, ":")
-			c.Findings = append(c.Findings, status.Finding{Severity: "warning", Code: code, Member: member, Remedy: "mend " + f})
+			remedy := advice.Prose("mend " + f)
+			c.Findings = append(c.Findings, status.Finding{Severity: "warning", Code: code, Member: member, Remedy: remedy})
 		}
 	}
 }
@@ -91,7 +94,7 @@ func TestAnOpenAlertHidesNoDeadMember(t *testing.T) {
 		findings = append(findings, dead)
 		s.change, s.events = healthFails(s, findings...), nil
 		s.pass(50 * time.Second)
-		if len(s.events) != 1 || s.events[0].Hint != "mend "+dead {
+		if len(s.events) != 1 || s.events[0].Hint.Text != "mend "+dead {
 			t.Errorf("after %s, the daemons have sent %+v", dead, s.events)
 		}
 		s.events = nil
@@ -139,12 +142,12 @@ func TestAMajorityWithoutALeaderIsFirstAdvisedToWait(t *testing.T) {
 	s.change = func(c *status.Cluster) {
 		c.Quorum = false
 		c.Findings = []status.Finding{
-			{Severity: "critical", Code: "quorum-no-leader", Text: "no leader yet", Remedy: "check the network, and wait"},
-			{Severity: "critical", Code: "quorum-lost", Text: "quorum is lost", Remedy: "restore"},
+			{Severity: "critical", Code: "quorum-no-leader", Text: "no leader yet", Remedy: advice.Prose("check the network, and wait")},
+			{Severity: "critical", Code: "quorum-lost", Text: "quorum is lost", Remedy: advice.Prose("restore")},
 		}
 	}
 	s.pass(time.Minute)
-	if len(s.events) != 1 || !strings.HasPrefix(s.events[0].Hint, "check the network, and wait\nif that lasts: ") {
+	if len(s.events) != 1 || !strings.HasPrefix(s.events[0].Hint.Text, "check the network, and wait\nif that lasts: ") {
 		t.Errorf("the daemons have sent %+v", s.events)
 	}
 }

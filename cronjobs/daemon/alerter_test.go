@@ -138,7 +138,7 @@ func TestEachDangerSendsOneAlertAndOneRecovery(t *testing.T) {
 				if !topicOf(e).isActiveOnly() {
 					dangers++
 				}
-				if e.Hint == "" {
+				if e.Hint.IsZero() {
 					t.Errorf("the event has no remedy: %+v", e)
 				}
 				if e.Subject != notify.Capture {
@@ -171,7 +171,7 @@ func TestARecoveryFromLostQuorumIsOneIncident(t *testing.T) {
 	}
 	s.run(10*time.Minute, "cp1 emergency member")
 	const want = "prod is in danger: quorum is lost: no answer from m2, m3 (seen on cp1)"
-	if e := s.events[0]; e.Text != want || !strings.HasSuffix(e.Hint, "etcdha recover") {
+	if e := s.events[0]; e.Text != want || !strings.HasSuffix(e.Hint.Text, "etcdha recover") {
 		t.Errorf("%+v", e)
 	}
 	cp1.isDead, s.change = true, in("unreachable")
@@ -414,7 +414,7 @@ func TestAFailedStoreIsOneAlertForAllJobs(t *testing.T) {
 		last.Passed, last.Hint = false, "check the mount"
 	}
 	s.run(10*time.Minute, "cp1 failure snapshot")
-	if hint := s.events[0].Hint; !strings.HasPrefix(hint, "check the mount\netcdha daemon --once snapshot") {
+	if hint := s.events[0].Hint; !strings.HasPrefix(hint.Text, "check the mount\netcdha daemon --once snapshot") {
 		t.Error(hint)
 	}
 	s.change = in("job failing") // the prune has not run again yet

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/snapshot"
@@ -31,7 +32,7 @@ type Checked struct {
 	Checks snapshot.Checks `json:"checks"`
 	Next   []NextRun       `json:"next,omitempty"`
 
-	Hint string `json:"hint,omitempty"` // advice for a failed check that does not fit into its detail
+	Hint advice.Hint `json:"hint,omitzero"` // advice for a failed check that does not fit into its detail
 
 	id         string // the etcd cluster ID, or "" if unknown
 	dbSize     int64  // the size of the cluster's largest database in bytes, or 0 if unknown
@@ -148,7 +149,9 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 
 	stale := slices.IndexFunc(seen.Findings, func(f status.Finding) bool { return f.Code == finding.EndpointStale })
 	if stale >= 0 && cluster.OfHost { // only a warning, because this host can find the members without the stale endpoint
-		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, strings.ReplaceAll(seen.Findings[stale].Remedy, "\n", "; "))
+		remedy := seen.Findings[stale].Remedy
+		remedy.Text = strings.ReplaceAll(remedy.Text, "\n", "; ")
+		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, remedy)
 	} else {
 		t.add("endpoints", fmt.Sprintf("%d of %[1]d answer", len(cluster.Endpoints)), err)
 	}
@@ -192,13 +195,15 @@ func (t *Checked) checkLocalMember(ctx context.Context, w *jobs.Worker, endpoint
 }
 
 // add appends the result of one check. If err is not nil, the check fails and the error replaces the detail text.
+// The detail includes the error's hint, and the check's Hint says which parts of it are commands.
 func (t *Checked) add(name, detail string, err error) {
 	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail}
 	if err != nil {
 		check.Verdict = snapshot.Mismatch
 		check.Detail = strings.ReplaceAll(err.Error(), "\n", "; ")
-		if hint := fail.Hint(err); hint != "" {
-			check.Detail += " (" + hint + ")"
+		if hint := fail.Hint(err); !hint.IsZero() {
+			check.Detail += " (" + hint.Text + ")"
+			check.Hint = hint
 		}
 	}
 	t.Checks = append(t.Checks, check)
@@ -209,7 +214,7 @@ func (t *Checked) add(name, detail string, err error) {
 func (t *Checked) checkMemberHealth(seen status.Observation) {
 	if seen.Err != "" {
 		err := errors.New(seen.Err)
-		if seen.Hint != "" {
+		if !seen.Hint.IsZero() {
 			err = fail.WithHint(err, "%s", seen.Hint)
 		}
 		t.add("members", "", err)

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/cronjobs/server"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
@@ -54,13 +55,14 @@ func checkServer(f *config.File) config.Errors {
 
 // checkSpool checks the configured spool directory. The daemon starts even if this check fails, because the disk may be
 // mounted later.
-func checkSpool(f *config.File) config.Errors {
+func checkSpool(f *config.File) error {
 	if f.SpoolDir == "" {
 		return nil
 	}
 	if err := checkWritableDir(f.SpoolDir); err != nil {
-		return config.Errors{{File: f.Path, What: "spoolDir: " + err.Error(),
-			Fix: "create the directory, with access only for the daemon's user: mkdir -p -m 700 " + text.Quote(f.SpoolDir)}}
+		return fail.WithHint(fail.Usagef("%s: spoolDir: %w", f.Path, err),
+			"create the directory, with access only for the daemon's user: %s",
+			advice.Commandf("mkdir -p -m 700 %s", text.Quote(f.SpoolDir)))
 	}
 	return nil
 }
@@ -95,7 +97,7 @@ func (s *Service) checkHost(ctx context.Context, clusters []Checked) Checked {
 	}
 
 	dir := f.SpoolDir
-	err := errorOrNil(checkSpool(f))
+	err := checkSpool(f)
 	if dir == "" {
 		dir = os.TempDir()
 		err = checkWritableDir(dir)

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -17,8 +18,10 @@ import (
 
 // warn adds a warning. A warning does not fail the check, because the setting may be intentional.
 func (t *Checked) warn(name, format string, args ...any) {
-	detail := "warning: " + fmt.Sprintf(format, args...)
-	t.Checks = append(t.Checks, snapshot.Check{Name: name, Verdict: snapshot.NotComparable, Detail: detail})
+	warning := advice.Hintf(format, args...)
+	t.Checks = append(t.Checks, snapshot.Check{
+		Name: name, Verdict: snapshot.NotComparable, Detail: "warning: " + warning.Text, Hint: warning,
+	})
 }
 
 // warnOfMissingSettings warns about settings that the user has probably forgotten.
@@ -96,7 +99,8 @@ func (t *Checked) checkCapture(c config.Cluster) {
 func (t *Checked) checkAuditSkips(c config.Cluster) {
 	for id := range c.Audit.Skip {
 		if !slices.ContainsFunc(audit.Checks(), func(known audit.Check) bool { return known.ID == id }) {
-			t.add("audit", "", fail.WithHint(fmt.Errorf("skip: unknown check %q", id), "see all checks: etcdha audit explain"))
+			err := fmt.Errorf("skip: unknown check %q", id)
+			t.add("audit", "", fail.WithHint(err, "see all checks: %s", advice.Command("etcdha audit explain")))
 		}
 	}
 }

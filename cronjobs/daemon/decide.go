@@ -173,7 +173,7 @@ func (d *decision) raise(p problem) {
 	if !slices.Contains(a.Reasons, p.reason) {
 		a.Reasons = append(slices.Clone(a.Reasons), p.reason)
 	}
-	if !slices.Contains(d.events, a.Event) { // if several problems are new, send only the first, which is the worst
+	if !slices.ContainsFunc(d.events, a.Event.Equal) { // if several problems are new, send only the first, which is the worst
 		p.Since = time.Time{}
 		d.send(a, p.Event)
 	}

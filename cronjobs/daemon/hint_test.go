@@ -8,12 +8,14 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
@@ -22,7 +24,7 @@ func TestAlertSelectsOneOfSeveralClusters(t *testing.T) {
 	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var e notify.Event
 		_ = json.NewDecoder(r.Body).Decode(&e) // the hint is then empty
-		hints <- e.Hint
+		hints <- e.Hint.Text
 	}))
 	defer webhook.Close()
 
@@ -42,9 +44,30 @@ func TestAlertSelectsOneOfSeveralClusters(t *testing.T) {
 		})
 		expect.NoError(t, err)
 
-		if !s.deliver(notify.Event{Kind: notify.Failure, Cluster: c.name, Hint: "etcdha snapshot list"}) {
+		if !s.deliver(notify.Event{Kind: notify.Failure, Cluster: c.name, Hint: advice.Command("etcdha snapshot list").Hint()}) {
 			t.Fatal("the alert was not delivered")
 		}
 		expect.Equal(t, "the hint for "+c.name, <-hints, c.want)
 	}
+}
+
+// A daemon may send an event that another daemon has stored.
+func TestStoredAlertKeepsItsCommands(t *testing.T) {
+	hint := advice.Hintf("run %s now", advice.Command("etcdha snapshot list"))
+	written := alert{ID: "a", Event: notify.Event{Kind: notify.Failure, Hint: hint}}
+	encoded, err := json.Marshal([]alert{written})
+	expect.NoError(t, err)
+
+	var read []alert
+	expect.NoError(t, json.Unmarshal(encoded, &read))
+
+	if !reflect.DeepEqual(read, []alert{written}) {
+		t.Errorf("got %#v, want %#v", read, written)
+	}
+}
+
+func TestAlertOfAnOlderVersionOpens(t *testing.T) {
+	var read alert
+	expect.NoError(t, json.Unmarshal([]byte(`{"id": "a", "event": {"hint": "run etcdha status"}}`), &read))
+	expect.Equal(t, "hint", read.Event.Hint.Text, "run etcdha status")
 }

@@ -182,8 +182,9 @@ func (v view) opensAlerts() bool {
 }
 
 func (v view) dangerEvent(r status.Cause) notify.Event {
+	hint := r.Hint.Or(advice.Hintf("on %s: %s", v.instance, advice.Command("etcdha status")))
 	return notify.Event{
-		Kind: notify.Failure, Subject: notify.Danger, Error: withDetails(r), Hint: cmp.Or(r.Hint, "on "+v.instance+": etcdha status"),
+		Kind: notify.Failure, Subject: notify.Danger, Error: withDetails(r), Hint: hint,
 		Text: fmt.Sprintf("%s is in danger: %s (seen on %s)", v.Name, r.Summary, v.instance),
 	}
 }
@@ -195,7 +196,7 @@ func withDetails(c status.Cause) string {
 // downProblem returns the problem for a cluster that does not serve its data.
 func (v view) downProblem(r status.Cause, inOutage bool) problem {
 	if v.Err != "" && !v.IsDown {
-		r.Hint += "\nif " + v.instance + " has left the cluster, " + advice.CleanUp
+		r.Hint = advice.Hintf("%s\nif %s has left the cluster, %s", r.Hint, v.instance, advice.CleanUp)
 	}
 
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
@@ -312,11 +313,11 @@ func (v view) downMembers() (all []problem) {
 
 // jobHint returns the hint of a job's failed run, followed by the command that runs the job by hand. Many failures have no
 // hint of their own. A hint of the health job already contains a command, so nothing is added to it.
-func jobHint(job *status.Job) string {
+func jobHint(job *status.Job) advice.Hint {
 	if job.Name == jobname.Health {
-		return cmp.Or(job.Last.Hint, status.ByHand(job.Name))
+		return job.Last.Advice().Or(status.ByHand(job.Name))
 	}
-	return strings.TrimSpace(job.Last.Hint + "\n" + status.ByHand(job.Name))
+	return advice.Lines(job.Last.Advice(), status.ByHand(job.Name))
 }
 
 // isSymptom reports whether another alert already describes the cause of a job's failure.

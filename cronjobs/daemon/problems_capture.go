@@ -3,9 +3,9 @@ package daemon
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -13,8 +13,9 @@ func (v view) captureProblem(c status.Coverage) problem {
 	p := problem{delay: stallLimit, isSymptom: v.isDown() || v.hasNoStore(), Event: notify.Event{
 		Kind: notify.Failure, Subject: notify.Capture, Since: c.Complete,
 		Error: c.Err,
-		Hint:  strings.TrimSpace(c.Hint + "\nto test the store and the members, run on " + v.instance + ": etcdha daemon check"),
-		Text:  fmt.Sprintf("%s: daemon %s has captured no changes to store %s", v.Name, v.instance, c.Store),
+		Hint: advice.Lines(c.Hint,
+			advice.Hintf("to test the store and the members, run on %s: %s", v.instance, advice.Command("etcdha daemon check"))),
+		Text: fmt.Sprintf("%s: daemon %s has captured no changes to store %s", v.Name, v.instance, c.Store),
 	}}
 
 	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {

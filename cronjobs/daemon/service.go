@@ -24,6 +24,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/page"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/server"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/exposed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -142,7 +143,7 @@ func (s *Service) File() *config.File { return s.first }
 func (s *Service) fleet() status.Fleet { return s.daemon.Fleet() }
 
 // hint implements [notify.Options.Hint].
-func (s *Service) hint(e notify.Event) string {
+func (s *Service) hint(e notify.Event) advice.Hint {
 	fleet := s.fleet()
 	return fleet.Hint(e.Cluster, e.Hint)
 }

@@ -24,7 +24,7 @@ func TestFileThatHangs(t *testing.T) {
 	w.files.startRead(pipe).started = time.Now().Add(-fileWait)
 
 	for range 3 {
-		if _, err := w.files.read(pipe); !errors.Is(err, errHangs) || fail.Hint(err) == "" {
+		if _, err := w.files.read(pipe); !errors.Is(err, errHangs) || fail.Hint(err).IsZero() {
 			t.Errorf("error: %v", err)
 		}
 		if w.changed() {

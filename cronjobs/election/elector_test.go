@@ -249,7 +249,7 @@ func TestSameName(t *testing.T) {
 			t.Errorf("both instances are in trouble, want only one: %v; %v", first, err)
 		}
 		expect.Equal(t, "error", fmt.Sprint(err), "another instance has the name cp-1")
-		expect.Equal(t, "hint", fail.Hint(err), "give each instance its own name with --instance")
+		expect.Equal(t, "hint", fail.Hint(err).Text, "give each instance its own name with --instance")
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -125,9 +126,10 @@ func (in *Bundle) hasCluster(configured config.Cluster, runningID uint64, samePl
 }
 
 // JoinCommand is the command that copies a host's configuration and secrets to another host.
-const JoinCommand = "etcdha init --hosts HOST"
+const JoinCommand advice.Command = "etcdha init --hosts HOST"
 
-const reverseJoinHint = "if the remote host has the correct files, copy them to this host: on the remote host, run " + JoinCommand
+var reverseJoinHint = advice.Hintf("if the remote host has the correct files, copy them to this host: on the remote host, run %s",
+	JoinCommand)
 
 // checkRecipients checks how a configuration from another host would change the recipients (the public keys that backups are
 // encrypted to). It returns an error if a retired key would come back, or if a current key would be dropped. Dropping a key is
@@ -143,7 +145,7 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 		if slices.Contains(sent, recipient) {
 			return fail.WithHint(fail.Unsafef("this host's configuration would bring back a retired key on the remote host. "+
 				"This host still encrypts backups to %s, but %s/%s on the remote host lists that key as no longer in use",
-				recipient, dir, retiredName), reverseJoinHint)
+				recipient, dir, retiredName), "%s", reverseJoinHint)
 		}
 	}
 
@@ -156,8 +158,8 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 			return fail.WithHint(fail.Unsafef(
 				"new backups on the remote host would no longer be encrypted to %s, so the private key for that public key could not decrypt them",
 				recipient),
-				reverseJoinHint+"\nif you removed that key on purpose, mark it as no longer in use. On this host, run: echo '%s' >>%s/%s",
-				recipient, dir, retiredName)
+				"%s\nif you removed that key on purpose, mark it as no longer in use. On this host, run: %s",
+				reverseJoinHint, advice.Commandf("echo '%s' >>%s/%s", recipient, dir, retiredName))
 		}
 	}
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -131,27 +132,29 @@ func (s *Installer) checkNotOlder(changes []change, identities []string) error {
 	}
 
 	return fail.WithHint(fail.Unsafef("that host has newer files: %s", strings.Join(newer, ", ")),
-		reverseJoinHint+"\nif this host has the right files, mark them as newer by running here: touch %s", strings.Join(newer, " "))
+		"%s\nif this host has the right files, mark them as newer by running here: %s",
+		reverseJoinHint, advice.Commandf("touch %s", strings.Join(newer, " ")))
 }
 
 // checkReplaceable returns an error unless the bundle can safely replace this host's current configuration. It returns
 // the paths of the identity files in the current configuration.
 func (s *Installer) checkReplaceable(ctx context.Context, in *Bundle) (identities []string, _ error) {
-	const hint = "if that host's etcdha configuration is no longer needed, run on that host: mv %s %[1]s.old"
 	dir := filepath.Dir(s.Config)
+	hint := advice.Hintf("if that host's etcdha configuration is no longer needed, run on that host: %s",
+		advice.Commandf("mv %s %s.old", dir, dir))
 
 	if exists, err := s.Settings.IsOwn(s.Config); err != nil || !exists {
 		return nil, err
 	}
 	old, err := s.Settings.Read(s.Config)
 	if err != nil {
-		return nil, fail.ReplaceHint(err, hint, dir)
+		return nil, fail.ReplaceHint(err, "%s", hint)
 	}
 
 	for _, c := range old.Clusters {
 		if !in.hasCluster(c, s.Settings.ClusterID(ctx, c), s.Settings.SamePlace) {
 			return nil, fail.WithHint(fail.Unsafef("that host already has a configuration, %s, which is for another cluster (%s)",
-				s.Config, c.Name), hint, dir)
+				s.Config, c.Name), "%s", hint)
 		}
 		if err := in.checkRecipients(c, dir); err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -91,7 +92,8 @@ func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, step s
 	if err == nil && json.Unmarshal(result, outcome) != nil {
 		err = fmt.Errorf("%s failed to start with the systemd service's settings, or was killed", program)
 	}
-	return string(log), fail.WithHint(err, "journalctl -u %s shows the cause, and systemctl cat etcdha shows the settings", name)
+	return string(log), fail.WithHint(err, "%s shows the cause, and %s shows the settings",
+		advice.Commandf("journalctl -u %s", name), showUnit)
 }
 
 // checkVersion returns an error unless the given etcdha binary has the same version as the running binary.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/clutter"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/mountpoint"
@@ -44,6 +45,9 @@ const (
 	// start exits within this time. The wait is shorter than the unit's RestartSec=.
 	startupWait = 2 * time.Second
 )
+
+// showUnit prints the unit of the service, with its drop-ins.
+const showUnit advice.Command = "systemctl cat etcdha"
 
 const dropIn = `# Written by etcdha init. The service reads this host's certificates, keys and db in place, so it sees renewed certificates.
 # The capability that allows this also lets it read every other file that is visible in its systemd sandbox.
@@ -102,10 +106,10 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 // Restart enables and restarts the service, so that it runs with the settings that [Installer.Prove] has tested. A
 // reload would not pick up changes to environment variables or to the server settings.
 func (s *Installer) Restart(ctx context.Context) error {
-	const hint = "see the log for the cause: journalctl -u etcdha -n 20"
+	hint := advice.Hintf("see the log for the cause: %s", advice.Command("journalctl -u etcdha -n 20"))
 	for _, verb := range []string{"enable", "restart"} { // "systemctl enable" also reloads the unit files
 		if err := systemctl(ctx, unitTimeout, verb, "etcdha"); err != nil {
-			return fail.WithHint(err, hint)
+			return fail.WithHint(err, "%s", hint)
 		}
 	}
 
@@ -114,7 +118,7 @@ func (s *Installer) Restart(ctx context.Context) error {
 		err = systemctl(ctx, unitTimeout, "is-active", "etcdha")
 	}
 	if err != nil {
-		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), hint)
+		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), "%s", hint)
 	}
 
 	s.ok("service", "is enabled, and runs")
@@ -179,7 +183,7 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 		return false, fail.WithHint(fail.Usagef(
 			"the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, but another drop-in overrides that setting",
 			still[0], dropInFile),
-			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", unitQuote("-"+still[0]))
+			"add ReadWritePaths=%s to the last file that %s shows", unitQuote("-"+still[0]), showUnit)
 	case isNew:
 		if err := CreateFile(dropInFile, content, publicMode); err != nil {
 			return false, err
@@ -256,7 +260,7 @@ func (s *Installer) installUnit(ctx context.Context) error {
 			return err
 		}
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
-			"install -D %s %s && %[2]s init", text.Quote(self), path)
+			"%s", advice.Commandf("install -D %s %s && %[2]s init", text.Quote(self), path))
 	}
 	return CreateFile(unitFile, systemd.UnitFor(unitQuote(self)), publicMode)
 }
@@ -304,7 +308,7 @@ func (s *Installer) giveToService(userName, dir string) error {
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
 		if info, err := os.Lstat(above); err == nil && info.Mode()&fs.ModeSymlink != 0 && ownerOf(info) != 0 {
 			return fail.WithHint(fail.Unsafef("%s is a link that root does not own", above),
-				"if you have made it: chown -h root %s", text.Quote(above))
+				"if you have made it: %s", advice.Commandf("chown -h root %s", text.Quote(above)))
 		}
 	}
 

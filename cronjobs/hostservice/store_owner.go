@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/clutter"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -74,7 +75,7 @@ func (t takeover) run() (changed bool, err error) {
 		err := t.store.Lchown(name, t.uid, t.gid)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a concurrent prune may have deleted the file
 			return false, fail.WithHint(fmt.Errorf("give %s to the user %s: %w", t.store.Name(), User, err),
-				"on shared storage, set the owner on the file server. To see the ids, run: id %s", User)
+				"on shared storage, set the owner on the file server. To see the ids, run: %s", advice.Commandf("id %s", User))
 		}
 	}
 	return len(names) > 0, nil

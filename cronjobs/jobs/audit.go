@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -62,9 +61,11 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 func auditOf(report *audit.Report) *status.Audit {
 	seen := &status.Audit{Summary: report.Summary}
 	for _, r := range report.Results {
-		result := status.AuditResult{ID: r.ID, Title: r.Title, Verdict: r.Verdict.String(), Note: r.Note}
+		result := status.AuditResult{ID: r.ID, Title: r.Title, Verdict: r.Verdict.String(), Note: r.Note.Text, Commands: r.Note.Commands}
 		for _, f := range r.Findings {
-			result.Findings = append(result.Findings, status.AuditFinding{Verdict: f.Verdict.String(), Text: f.Text, Remedy: f.Remedy})
+			result.Findings = append(result.Findings, status.AuditFinding{
+				Verdict: f.Verdict.String(), Text: f.Text, Remedy: f.Remedy.Text, Commands: f.Remedy.Commands,
+			})
 		}
 		seen.Results = append(seen.Results, result)
 	}
@@ -120,5 +121,5 @@ func (w *Worker) concludeAudit(seen *status.Audit) (string, error) {
 	if failed > 1 {
 		text += fmt.Sprintf(" (and %s)", english.Plural(failed-1, "other failed check", ""))
 	}
-	return "", fail.WithHint(fail.As(fail.ErrFindings, errors.New(text)), "%s", strings.TrimSpace(first.Remedy))
+	return "", fail.WithHint(fail.As(fail.ErrFindings, errors.New(text)), "%s", first.Advice())
 }

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
@@ -57,6 +59,24 @@ func fakeAPIServer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return file
+}
+
+func TestStoredAuditKeepsItsCommands(t *testing.T) {
+	note := advice.Hintf("run %s there", advice.Command("etcdha apiserver show"))
+	remedy := advice.Hintf("on that host: %s", advice.Command("etcdha member guard"))
+	report := &audit.Report{Results: []audit.Result{{Note: note, Findings: []audit.Finding{{Remedy: remedy}}}}}
+	encoded, err := json.Marshal(auditOf(report))
+	expect.NoError(t, err)
+
+	var read status.Audit
+	expect.NoError(t, json.Unmarshal(encoded, &read))
+
+	if got := read.Results[0].Advice(); !reflect.DeepEqual(got, note) {
+		t.Errorf("the note is %#v, want %#v", got, note)
+	}
+	if got := read.Results[0].Findings[0].Advice(); !reflect.DeepEqual(got, remedy) {
+		t.Errorf("the remedy is %#v, want %#v", got, remedy)
+	}
 }
 
 // The audit fails while a check does, and says the first failure and what to do about it. Findings that are accepted with a

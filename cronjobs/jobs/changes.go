@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -20,6 +21,9 @@ import (
 	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/storage/seal"
 )
+
+// saveAndRehearse takes a backup with the current encryption-at-rest keys, and tests it.
+const saveAndRehearse advice.Command = "etcdha snapshot save && etcdha restore rehearse latest"
 
 // verifyChanges verifies the change log of each lineage, and replays it on the backups that can be decrypted. It
 // returns text to append to the job's summary.
@@ -123,7 +127,7 @@ func (w *Worker) rehearseChanges(ctx context.Context, run cronjobs.Run, v *opene
 
 	lacksKeys := source.CheckKeys(checks)
 	if lacksKeys != nil && w.RequiresKeys {
-		return "", fail.WithHint(fmt.Errorf("rehearse the change log: %w", lacksKeys), "etcdha snapshot save && etcdha restore rehearse latest")
+		return "", fail.WithHint(fmt.Errorf("rehearse the change log: %w", lacksKeys), "%s", saveAndRehearse)
 	}
 
 	renewed := ""
@@ -159,7 +163,7 @@ func (w *Worker) saveNewKeys(ctx context.Context, run cronjobs.Run, v *openedSto
 		return "", fail.WithHint(errors.New(
 			"changes made after the backup are encrypted with an encryption-at-rest key that is not in the backup. "+
 				"etcdha tried to take a new backup to save that key, but failed: "+err.Error()),
-			"etcdha snapshot save && etcdha restore rehearse latest")
+			"%s", saveAndRehearse)
 	}
 
 	if _, err := v.listChecked(ctx); err != nil {

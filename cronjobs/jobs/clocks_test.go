@@ -233,7 +233,7 @@ func TestKeyMismatch(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		case c.refused != "" && (!errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), c.refused)):
 			t.Errorf("%s: got %v, want a usage error with %q", name, err, c.refused)
-		case c.refused != "" && fail.Hint(err) == "":
+		case c.refused != "" && fail.Hint(err).IsZero():
 			t.Errorf("%s: %v has no hint", name, err)
 		}
 	}

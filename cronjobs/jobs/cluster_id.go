@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -74,8 +75,8 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		err = fmt.Errorf("%s belongs to another cluster, with id %s; this cluster has id %s", w.cluster.Local, theirs, ours)
 	}
 	return fail.WithHint(err,
-		"if the member does belong to cluster %s, back it up manually: etcdha snapshot save FILE --emergency --endpoints=%s",
-		w.cluster.Name, w.cluster.Local)
+		"if the member does belong to cluster %s, back it up manually: %s",
+		w.cluster.Name, advice.Commandf("etcdha snapshot save FILE --emergency --endpoints=%s", w.cluster.Local))
 }
 
 // lastCluster returns the etcd cluster id recorded in the newest ordinary backup, or "" if there is no such backup.

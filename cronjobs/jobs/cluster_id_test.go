@@ -60,7 +60,7 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 			t.Errorf("%s: got the backup %q and the error %v, want an error with %q", when, id, err, want)
 		}
 		command := "snapshot save FILE --emergency --endpoints=" + w.config.Local
-		if hint := fail.Hint(err); !strings.HasSuffix(hint, command) {
+		if hint := fail.Hint(err); !strings.HasSuffix(hint.Text, command) {
 			t.Errorf("%s: got the hint %q, want the suffix %q", when, hint, command)
 		}
 	}

@@ -61,7 +61,7 @@ func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (
 
 	text := fmt.Sprintf("no member is responding at the configured %s %s", english.PluralWord(len(stale), "endpoint", ""),
 		strings.Join(stale, ", "))
-	f := membership.Finding{Severity: membership.Warning, Code: finding.EndpointStale, Text: text, Remedy: remedy}
+	f := membership.Finding{Severity: membership.Warning, Code: finding.EndpointStale, Text: text, Remedy: advice.Prose(remedy)}
 	return []membership.Finding{f}, len(stale) == len(w.cluster.Endpoints)
 }
 

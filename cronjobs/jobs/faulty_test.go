@@ -163,7 +163,7 @@ func TestStoreIsNotMounted(t *testing.T) {
 	dir := w.dirs["local"]
 	w.must(os.Rename(dir, dir+"-away"))
 	s := worker.Observe(t.Context()).Stores[0]
-	if !strings.Contains(s.Err, "no such file") || !strings.Contains(s.Hint, "mkdir -p") {
+	if !strings.Contains(s.Err, "no such file") || !strings.Contains(s.Hint.Text, "mkdir -p") {
 		t.Errorf("missing: %q, hint %q", s.Err, s.Hint)
 	}
 	if _, err := w.do(jobname.Snapshot, w.slot()); !errors.Is(err, storage.ErrUnavailable) {

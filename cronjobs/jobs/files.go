@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/etcdha/etcdha/cronjobs/backup"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -26,11 +27,12 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	}
 
 	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. If a host lacks one, copy it there, "+
-		"or run no daemon there. "+accessHint)
+		"or run no daemon there. %s", accessHint)
 }
 
-const accessHint = "A pod can read a file if you add its path to files or --with-files, and apply the manifests again. " +
-	"The service cannot read some places, such as /home and /root. To grant access, run as root on each host: etcdha init"
+var accessHint = advice.Hintf("A pod can read a file if you add its path to files or --with-files, and apply the manifests again. "+
+	"The service cannot read some places, such as /home and /root. To grant access, run as root on each host: %s",
+	advice.Command("etcdha init"))
 
 // AddClusterFiles adds the control plane's CAs and keys to the result of [Worker.KeptFiles], if the backups are encrypted. The
 // error says what the result lacks. See [backup.Contents.AddClusterFiles].
@@ -44,7 +46,7 @@ func (w *Worker) AddClusterFiles(named *snapshot.Files) (*snapshot.Files, error)
 		defer cancel()
 		return w.contents().AddClusterFiles(ctx, named, w.id.Load(), w.finder.Known())
 	})
-	return cmp.Or(files, named), fail.ReplaceHint(err, "if you keep them elsewhere, set files: none. "+accessHint)
+	return cmp.Or(files, named), fail.ReplaceHint(err, "if you keep them elsewhere, set files: none. %s", accessHint)
 }
 
 // warnOfMissingKeys logs an error of [Worker.AddClusterFiles], unless it is nil.

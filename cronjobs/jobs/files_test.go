@@ -42,7 +42,7 @@ func TestFilesOfTheHost(t *testing.T) {
 		summary, err := w.do(jobname.Snapshot, slot)
 		expect.ErrorIs(t, err, fail.ErrUsage)
 		expect.Contains(t, err, "the backup does not include the host files: keep file: open "+ca)
-		if fail.Hint(err) == "" {
+		if fail.Hint(err).IsZero() {
 			t.Errorf("the error has no hint: %v", err)
 		}
 		all := w.backups("local")
@@ -91,7 +91,7 @@ func TestOneFileIsUnreadable(t *testing.T) {
 
 	slot := w.slot()
 	for range 2 {
-		if _, err := w.do(jobname.Snapshot, slot); !strings.HasSuffix(fail.Hint(err), "etcdha init") {
+		if _, err := w.do(jobname.Snapshot, slot); !strings.HasSuffix(fail.Hint(err).Text, "etcdha init") {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 		w.wantFile(0, identity)

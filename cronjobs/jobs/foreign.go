@@ -56,7 +56,7 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 		// The file changed while it was read. Report that instead of damage, so that a retry reads the complete file.
 		err = errors.New("it is still being written")
 	}
-	if errors.Is(err, fail.ErrVerification) && fail.Hint(err) == "" {
+	if errors.Is(err, fail.ErrVerification) && fail.Hint(err).IsZero() {
 		err = fail.WithHint(err, "check the tool that takes the snapshots; if this file is not a snapshot, set foreign.match to exclude it")
 	}
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
@@ -54,8 +55,8 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	if why := snapshot.ForeignSuspicion(current.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
 			"%s is the last trusted snapshot: copy it before the other backup tool deletes it\n"+
-				"if the data was deleted on purpose, run this command, adding the daemon's --config flag: "+
-				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
+				"if the data was deleted on purpose, run this command, adding the daemon's --config flag: %s",
+			before.Name, advice.Commandf("etcdha daemon --once verify-foreign --cluster %s --accept %s", w.cluster.Name, text.Quote(f.Key)))
 	}
 
 	kept, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
@@ -117,7 +118,8 @@ func (w *Worker) observeForeign(ctx context.Context) status.ForeignStore {
 	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
 		err = fail.WithHint(fmt.Errorf("snapshot %s is gone, and only older snapshots remain; the newest of them is %s",
 			trusted.Name, newest.Key),
-			"find out what is deleting the snapshots; to verify the newest remaining snapshot: etcdha daemon --once verify-foreign")
+			"find out what is deleting the snapshots; to verify the newest remaining snapshot: %s",
+			advice.Command("etcdha daemon --once verify-foreign"))
 	}
 
 	if err == nil {

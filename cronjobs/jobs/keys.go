@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/keys"
@@ -137,15 +138,15 @@ func (w *Worker) checkKeys() error {
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
 		return fail.WithHint(fail.Usagef(
 			"verifyKeyFiles does not include the public key for signKeyFile: the daemon would reject its own backups"),
-			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem\n"+
-				"add that file to verifyKeyFiles; you can keep the earlier keys in the list")
+			"to create the public key: %s\nadd that file to verifyKeyFiles; you can keep the earlier keys in the list",
+			advice.Command("openssl pkey -in SIGN.pem -pubout -out VERIFY.pem"))
 	}
 	return nil
 }
 
 // errWrongIdentity means that no configured identity can decrypt the backups. Backups are still taken, because another
 // host may have the right key.
-var errWrongIdentity = fail.WithHint(fail.Usagef("no key in identityFiles can decrypt the backups"), status.KeyHint)
+var errWrongIdentity = fail.WithHint(fail.Usagef("no key in identityFiles can decrypt the backups"), "%s", status.KeyHint)
 
 // CheckIdentities returns an error if identities are configured, but none can decrypt data encrypted to the cluster's recipients.
 func (w *Worker) CheckIdentities() error {

@@ -187,7 +187,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	}
 
 	err = errors.New(text)
-	if causes[0].Remedy != "" {
+	if !causes[0].Remedy.IsZero() {
 		err = fail.WithHint(err, "%s", causes[0].Remedy)
 	}
 	return "", err

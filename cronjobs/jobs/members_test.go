@@ -37,7 +37,7 @@ func TestHealth(t *testing.T) {
 		_, err = w.do(jobname.Health, w.slot())
 		return wait.That(err != nil && strings.HasSuffix(err.Error(), want), "the job returns %v", err)
 	})
-	if !strings.Contains(fail.Hint(err), "etcdha recover") {
+	if !strings.Contains(fail.Hint(err).Text, "etcdha recover") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 }
@@ -200,7 +200,7 @@ func TestOnlyEndpointIsCutOff(t *testing.T) {
 		w.config.Endpoints = []string{serveMember(t, m)}
 		summary, err := w.do(jobname.Snapshot, w.slot())
 		switch {
-		case others == nil && fail.Hint(err) == "":
+		case others == nil && fail.Hint(err).IsZero():
 			t.Errorf("without the others: %v, want an error with a hint", err)
 		case others == nil && (!errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "has no leader")):
 			t.Errorf("without the others: %v", err)

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -154,10 +154,10 @@ func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation)
 		case !seen.IsDown:
 		case isRecovering(work):
 			seen.Hint = awaitRecovery
-		case unfinished.OutageHint(work) != "":
+		case !unfinished.OutageHint(work).IsZero():
 			seen.Hint = unfinished.OutageHint(work)
 		default:
-			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
+			seen.Hint = advice.Lines(seen.Hint, seen.Remedies.Quorum())
 			seen.EmptyDataDir = w.emptyDataDir()
 		}
 

@@ -49,7 +49,7 @@ func TestObserve(t *testing.T) {
 	})
 	expect.Equal(t, "quorum without m3", c.Quorum, true)
 	expect.Equal(t, "members without m3", len(c.Members), 3)
-	if len(c.Findings) == 0 || c.Findings[0].Remedy == "" {
+	if len(c.Findings) == 0 || c.Findings[0].Remedy.IsZero() {
 		t.Errorf("got the findings %+v, want a first one with a remedy", c.Findings)
 	}
 	leaders := 0
@@ -182,10 +182,10 @@ func TestRefreshOfABucketReadsLittle(t *testing.T) {
 
 	w.config.Stores[0].Credentials["secretKey"] = "wrong"
 	s := w.worker().Observe(t.Context()).Stores[0]
-	if s.Err == "" || s.Hint == "" {
+	if s.Err == "" || s.Hint.IsZero() {
 		t.Errorf("with a wrong key: got the error %q and the hint %q, want both", s.Err, s.Hint)
 	}
-	expect.Omits(t, s.Err+s.Hint+s.URL+w.log.String(), server.SecretKey)
+	expect.Omits(t, s.Err+s.Hint.Text+s.URL+w.log.String(), server.SecretKey)
 }
 
 // Idle workers hold no connections, because a fleet may have several hundred clusters.

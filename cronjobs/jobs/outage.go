@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -109,7 +110,7 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 }
 
 // awaitRecovery is the advice that replaces [installer.Recover] while a recovery is running.
-const awaitRecovery = "wait for the recovery that is running"
+var awaitRecovery = advice.Prose("wait for the recovery that is running")
 
 // unfinishedOnHost returns the unfinished operations that are recorded on this host.
 func (w *Worker) unfinishedOnHost() []unfinished.Work {
@@ -156,7 +157,7 @@ func findings(o *membership.Observation, r status.Remedies) []membership.Finding
 			f.Text = r.Outage()
 			f.Remedy = r.Quorum()
 		case r.CutOff != "" && f.Code == finding.MemberDown:
-			f.Remedy = installer.CheckPeers
+			f.Remedy = advice.Prose(installer.CheckPeers)
 		}
 	}
 	return all

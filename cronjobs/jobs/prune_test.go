@@ -164,7 +164,7 @@ func TestPruneWithoutRule(t *testing.T) {
 	w.must(os.Rename(manifest, other))
 
 	_, err := w.do(jobname.Prune, w.slot())
-	if err == nil || fail.Hint(err) != "on the command line, select a lineage with --cluster NAME/LINEAGE" {
+	if err == nil || fail.Hint(err).Text != "on the command line, select a lineage with --cluster NAME/LINEAGE" {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 	for _, b := range all {

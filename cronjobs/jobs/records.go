@@ -109,9 +109,10 @@ func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Nam
 	}
 
 	if isUnreadable(err) {
+		hint := fail.Hint(err)
 		r = &status.Record{
 			Format: snapshot.Format, Cluster: w.cluster.Name, Job: job, Slot: newest.Slot,
-			Error: err.Error(), Hint: fail.Hint(err), Kind: status.KindVerification,
+			Error: err.Error(), Hint: hint.Text, Commands: hint.Commands, Kind: status.KindVerification,
 		}
 		err = nil
 	}

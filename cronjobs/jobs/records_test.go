@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/status"
@@ -24,7 +25,8 @@ var aSlot = time.Date(2026, 11, 20, 23, 0, 0, 0, time.UTC)
 func recordOf(job jobname.Name, slot time.Time) status.Record {
 	return status.Record{
 		Cluster: "production", Job: job, Slot: slot, Started: slot.Add(time.Second), Finished: slot.Add(time.Minute),
-		Attempts: 2, Missed: 3, Error: "store s3: no answer", Hint: "look there", Kind: "store", Instance: "node-1", Etcdha: "test",
+		Attempts: 2, Missed: 3, Error: "store s3: no answer", Kind: "store", Instance: "node-1", Etcdha: "test",
+		Hint: "run etcdha daemon check there", Commands: []advice.Command{"etcdha daemon check"},
 	}
 }
 

@@ -168,7 +168,7 @@ func (w *Worker) rehearseOne(ctx context.Context, run cronjobs.Run, v *openedSto
 	}
 
 	if w.RequiresKeys {
-		return fail.WithHint(source.CheckKeys(checks), installer.KeepKeys)
+		return fail.WithHint(source.CheckKeys(checks), "%s", installer.KeepKeys)
 	}
 	return nil
 }

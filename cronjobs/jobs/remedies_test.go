@@ -20,7 +20,7 @@ func TestKubesprayRenewsCertificatesButDoesNotRecover(t *testing.T) {
 	hostSetup = func() *etcdflags.Setup { return etcdflags.OfHost(root) }
 
 	remedies := w.worker().remedies()
-	if !strings.Contains(remedies.Renew, "ansible-playbook") || remedies.Recover != "" {
+	if !strings.Contains(remedies.Renew.Text, "ansible-playbook") || remedies.Recover.Text != "" {
 		t.Errorf("%+v", remedies)
 	}
 }

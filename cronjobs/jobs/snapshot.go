@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/backup"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/status"
@@ -348,7 +349,8 @@ func (s *snapshotRun) reportSuspicious() {
 	}
 
 	s.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+k.backup.Suspicious, "store", k.name,
-		"hint", "to see whether the cluster has lost its data: etcdha status. Only if this is expected: etcdha snapshot accept "+k.backup.ID)
+		"hint", advice.Hintf("to see whether the cluster has lost its data: %s. Only if this is expected: %s",
+			advice.Command("etcdha status"), advice.Commandf("etcdha snapshot accept %s", k.backup.ID)))
 	if s.run.Suspicious != nil {
 		s.run.Suspicious(k.name, new(observed.Backup(k.backup)))
 	}

@@ -108,7 +108,7 @@ func TestInterruptedCall(t *testing.T) {
 		if took := time.Since(began); took != 24*time.Hour+hangGrace {
 			t.Errorf("abandoned after %s", took)
 		}
-		if !errors.Is(err, storage.ErrUnavailable) || fail.Hint(err) != "" {
+		if !errors.Is(err, storage.ErrUnavailable) || fail.Hint(err).Text != "" {
 			t.Errorf("%v (hint %q)", err, fail.Hint(err))
 		}
 		for _, err := range store.List(t.Context(), "") {

@@ -53,7 +53,7 @@ func TestQuorumLossWithPasswordsOnly(t *testing.T) {
 		}
 		_, err = worker.SaveEmergency(t.Context())
 		says(t, "an emergency backup", err, "password logins do not work without quorum")
-		if hint := fail.Hint(err); !strings.Contains(hint, "tls.certFile") || !strings.Contains(hint, "CN=root") {
+		if hint := fail.Hint(err); !strings.Contains(hint.Text, "tls.certFile") || !strings.Contains(hint.Text, "CN=root") {
 			t.Errorf("the hint is %q", hint)
 		}
 	}

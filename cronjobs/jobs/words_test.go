@@ -26,7 +26,7 @@ func says(t *testing.T, what string, err error, words ...string) {
 		t.Errorf("%s: no error", what)
 		return
 	}
-	text := err.Error() + " (" + fail.Hint(err) + ")"
+	text := err.Error() + " (" + fail.Hint(err).Text + ")"
 	if flag := flagOfOurs.FindString(text); flag != "" {
 		t.Errorf("%s: the daemon has no flag %s: %s", what, flag, text)
 	}

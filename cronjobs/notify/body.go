@@ -29,7 +29,7 @@ func (e Event) body(template string) ([]byte, error) {
 
 	d := payload.Data{
 		Kind: string(e.Kind), Instance: e.Instance, Cluster: e.Cluster, Job: e.Job, Subject: cmp.Or(string(e.Subject), e.Job),
-		Text: e.Text, Error: e.Error, Hint: e.Hint, Time: e.Time, Since: e.Time, Until: e.Time.Add(longAlert),
+		Text: e.Text, Error: e.Error, Hint: e.Hint.Text, Time: e.Time, Since: e.Time, Until: e.Time.Add(longAlert),
 	}
 	if !e.Since.IsZero() && e.Since.Before(e.Time) { // Since may come from another host's clock
 		d.Since = e.Since

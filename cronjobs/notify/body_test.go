@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -15,7 +16,7 @@ import (
 // Text from outside stays text in the body for each service.
 func TestTemplates(t *testing.T) {
 	e := failure("a")
-	e.Text, e.Hint = `a: "m1" <!channel> & [x](y)`, "one\ntwo"
+	e.Text, e.Hint = `a: "m1" <!channel> & [x](y)`, advice.Prose("one\ntwo")
 	for template, want := range map[string][]string{
 		"slack": {`{"mrkdwn":false,"text":"a: \"m1\" &lt;!channel&gt; &amp; [x](y)\nhint: one\ntwo"}`},
 		"teams": {

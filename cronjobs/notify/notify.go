@@ -11,11 +11,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -56,17 +58,20 @@ const (
 
 // Event is sent to webhooks as JSON.
 type Event struct {
-	Kind     Kind      `json:"kind"`
-	Time     time.Time `json:"time"`
-	Instance string    `json:"instance"`
-	Cluster  string    `json:"cluster"`
-	Job      string    `json:"job,omitempty"`
-	Subject  Subject   `json:"subject,omitempty"`
-	Text     string    `json:"text"` // a summary in one line, which chat services show
-	Error    string    `json:"error,omitempty"`
-	Hint     string    `json:"hint,omitempty"`
-	Since    time.Time `json:"since,omitzero"` // when the failure began; set in recovery events
+	Kind     Kind        `json:"kind"`
+	Time     time.Time   `json:"time"`
+	Instance string      `json:"instance"`
+	Cluster  string      `json:"cluster"`
+	Job      string      `json:"job,omitempty"`
+	Subject  Subject     `json:"subject,omitempty"`
+	Text     string      `json:"text"` // a summary in one line, which chat services show
+	Error    string      `json:"error,omitempty"`
+	Hint     advice.Hint `json:"hint,omitzero"`
+	Since    time.Time   `json:"since,omitzero"` // when the failure began; set in recovery events
 }
+
+// Equal reports whether all fields of two events are the same.
+func (e Event) Equal(other Event) bool { return reflect.DeepEqual(e, other) }
 
 // NotRun returns the event for a single run (etcdha daemon --once) that failed before its job started. The caller sets
 // Time and Instance.
@@ -94,7 +99,7 @@ type Options struct {
 	StillTrue func(Event) bool
 
 	// Hint returns the hint that is sent for an event. If Hint is nil, the event's own hint is sent.
-	Hint func(Event) string
+	Hint func(Event) advice.Hint
 
 	// Sleep waits between attempts. The default uses a real timer.
 	Sleep func(context.Context, time.Duration) error

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/http2test"
 )
 
@@ -178,6 +179,6 @@ func (n *told) want(webhook, says string) {
 func failure(cluster string) Event {
 	return Event{
 		Kind: Failure, Time: noon, Instance: "cp-1", Cluster: cluster, Job: "snapshot",
-		Text: cluster + ": snapshot failed", Error: "no member answers", Hint: "look at the members",
+		Text: cluster + ": snapshot failed", Error: "no member answers", Hint: advice.Prose("look at the members"),
 	}
 }

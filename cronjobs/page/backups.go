@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -52,7 +53,8 @@ type lane struct {
 	Name       string
 	URL        string
 	Summary    string
-	Err, Hint  string
+	Err        string
+	Hint       advice.Hint
 	Marks      []mark
 	Holes      []hole
 	History    []bar

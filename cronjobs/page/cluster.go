@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -32,8 +33,11 @@ type cluster struct {
 	fleet *status.Fleet
 }
 
-// Commands returns a text whose etcdha commands select this cluster.
-func (c *cluster) Commands(text string) string { return c.fleet.Hint(c.Name, text) }
+// Select returns a hint whose commands select this cluster.
+func (c *cluster) Select(hint advice.Hint) advice.Hint { return c.fleet.Hint(c.Name, hint) }
+
+// Command returns a command of a template as a hint that selects this cluster.
+func (c *cluster) Command(command advice.Command) advice.Hint { return c.Select(command.Hint()) }
 
 type zone struct {
 	Name    string // empty if no member has a known zone

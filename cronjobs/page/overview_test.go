@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/statustest"
@@ -109,13 +110,13 @@ func TestMarkupIsEscaped(t *testing.T) {
 	c := statustest.In("quorum lost", hostile())
 	c.Active, c.Emergency.Member, c.Emergency.Backup, c.Alarms = hostile(), hostile(), hostile(), []string{hostile()}
 	c.Findings = []status.Finding{
-		{Severity: "critical", Text: hostile(), Remedy: hostile()},
-		{Severity: "notice", Text: hostile(), Remedy: hostile()},
+		{Severity: "critical", Text: hostile(), Remedy: advice.Prose(hostile())},
+		{Severity: "notice", Text: hostile(), Remedy: advice.Prose(hostile())},
 	}
 	m := &c.Members[1]
 	m.Name, m.Zone, m.Version, m.Err = hostile(), hostile(), hostile(), hostile()
 	s := &c.Stores[0]
-	s.Name, s.URL, s.Err, s.Hint = hostile(), hostile(), hostile(), hostile()
+	s.Name, s.URL, s.Err, s.Hint = hostile(), hostile(), hostile(), advice.Prose(hostile())
 	b := &s.Backups[len(s.Backups)-2]
 	b.ID, b.Member, b.Rehearsal = hostile(), hostile(), []status.Stage{{Name: hostile(), Verdict: hostile(), Detail: hostile()}}
 	c.Certificates[0].Name = hostile()
@@ -123,7 +124,7 @@ func TestMarkupIsEscaped(t *testing.T) {
 	j.Schedule, j.Last.Summary = hostile(), hostile()
 	l := c.Jobs[4].Last
 	l.Passed, l.Error, l.Hint = false, hostile(), hostile()
-	c.Troubles = []status.Trouble{{Time: statustest.Now, What: hostile(), Err: hostile(), Hint: hostile()}}
+	c.Troubles = []status.Trouble{{Time: statustest.Now, What: hostile(), Err: hostile(), Hint: advice.Prose(hostile())}}
 	f := statustest.Fleet(c)
 	f.Instance, f.Version, f.Config.File, f.Config.Err = hostile(), hostile(), hostile(), hostile()
 

@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/etcdha/etcdha/cronjobs/page"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/statustest"
@@ -50,13 +53,70 @@ func TestVerdictComesFirst(t *testing.T) {
 				said = append(said, text(li))
 			}
 			for i, r := range v.Causes {
-				want := strings.Join(strings.Fields(r.Level.String()+" "+r.Text+" "+strings.Join(r.Details, " ")+" "+r.Hint), " ")
+				texts := append([]string{r.Level.String(), r.Text}, r.Details...)
+				for _, part := range r.Hint.Parts() {
+					texts = append(texts, part.Text)
+				}
+				want := strings.Join(strings.Fields(strings.Join(texts, " ")), " ")
 				if i >= len(said) || said[i] != want {
 					t.Errorf("reason %d is not %q: %q", i, want, said)
 				}
 			}
 		})
 	}
+}
+
+func TestEachCommandOfAHintIsOneElement(t *testing.T) {
+	for _, s := range statustest.Situations {
+		c := s.Cluster("production")
+		causes := status.Judge(c, statustest.Now).Causes
+		if len(causes) == 0 {
+			continue
+		}
+
+		items := slices.Collect(all(get(t, statustest.Fleet(c), "/").region("Problems"), element("li")))
+		for i, cause := range causes {
+			if got := commandsIn(items[i]); !slices.Equal(got, sorted(cause.Hint.Commands)) {
+				t.Errorf("%s: the commands of cause %d are %q, want %q", s.Name, i, got, cause.Hint.Commands)
+			}
+		}
+	}
+}
+
+func TestCommandsOfARecordAreElements(t *testing.T) {
+	c := statustest.Healthy("production")
+	last := c.Job("audit").Last
+	last.Passed = false
+	last.Hint, last.Commands = "run etcdha audit, and wait", []advice.Command{"etcdha audit"}
+	last.Audit = &status.Audit{Results: []status.AuditResult{
+		{ID: "a", Verdict: "not-checked", Note: "run etcdha apiserver show there", Commands: []advice.Command{"etcdha apiserver show"}},
+		{ID: "b", Verdict: "fail", Findings: []status.AuditFinding{
+			{Verdict: "fail", Remedy: "run etcdha member guard there", Commands: []advice.Command{"etcdha member guard"}},
+		}},
+	}}
+
+	got := commandsIn(get(t, statustest.Fleet(c), "/").Node)
+
+	for _, want := range []advice.Command{"etcdha audit", "etcdha apiserver show", "etcdha member guard"} {
+		if !slices.Contains(got, want) {
+			t.Errorf("the commands are %q, want %q among them", got, want)
+		}
+	}
+}
+
+// commandsIn returns the commands that an element offers for copying, sorted and without duplicates.
+func commandsIn(n *html.Node) []advice.Command {
+	var commands []advice.Command
+	for e := range all(n, element("code")) {
+		if class("command")(e) {
+			commands = append(commands, advice.Command(text(e)))
+		}
+	}
+	return slices.Compact(sorted(commands))
+}
+
+func sorted(commands []advice.Command) []advice.Command {
+	return slices.Sorted(slices.Values(commands))
 }
 
 func facts(d *document) map[string]string {
@@ -197,7 +257,8 @@ func TestLastRehearsal(t *testing.T) {
 
 func TestErrorsAndCertificates(t *testing.T) {
 	c := statustest.In("certificate nearer", "production")
-	c.Troubles = []status.Trouble{{Time: statustest.Now.Add(-time.Hour), What: "snapshot", Err: "dial m1: refused", Hint: "is etcd running?"}}
+	c.Troubles = []status.Trouble{{Time: statustest.Now.Add(-time.Hour), What: "snapshot", Err: "dial m1: refused",
+		Hint: advice.Prose("is etcd running?")}}
 	d := get(t, statustest.Fleet(c), "/")
 	if got := text(d.region("Last errors")); got != "Last errors 60 minutes ago , snapshot dial m1: refused is etcd running?" {
 		t.Errorf("errors: %q", got)
@@ -283,7 +344,8 @@ func TestStoreWithNewestBackupIsDown(t *testing.T) {
 
 // With several clusters, no command on a cluster's page is left without that cluster.
 func TestCommandsSelectTheCluster(t *testing.T) {
-	const hint = "run etcdha snapshot save"
+	hint := advice.Hintf("run %s", advice.Command("etcdha snapshot save"))
+	etcdhaCommand := regexp.MustCompile(`etcdha (audit|daemon|init|member|recover|restore|snapshot|status|storage)\b`)
 	for _, s := range statustest.Situations {
 		c := s.Cluster("b")
 		c.Troubles = append(c.Troubles, status.Trouble{Time: statustest.Now, Hint: hint})
@@ -292,17 +354,25 @@ func TestCommandsSelectTheCluster(t *testing.T) {
 		}
 		for _, j := range c.Jobs {
 			if j.Last != nil {
-				j.Last.Hint = hint
+				j.Last.Hint, j.Last.Commands = hint.Text, hint.Commands
 			}
 		}
 
 		expect.Omits(t, text(get(t, statustest.Fleet(c), "/").Node), "--cluster b")
 
 		f := statustest.Fleet(statustest.Healthy("a"), c)
-		for e := range all(get(t, f, "/cluster/b").Node, func(e *html.Node) bool { return class("hint")(e) || e.Data == "code" }) {
+		d := get(t, f, "/cluster/b")
+		for e := range all(d.Node, element("code")) {
 			got := text(e)
-			if f.Hint("b", got) != got && !strings.Contains(got, "ETCDHA_CLUSTER=b") {
+			if f.Hint("b", advice.Command(got).Hint()).Text != got && !strings.Contains(got, "ETCDHA_CLUSTER=b") {
 				t.Errorf("%s: %q does not select the cluster", s.Name, got)
+			}
+		}
+		for e := range all(d.Node, class("hint")) {
+			for child := range e.ChildNodes() {
+				if child.Type == html.TextNode && etcdhaCommand.MatchString(child.Data) {
+					t.Errorf("%s: the prose %q has a command", s.Name, child.Data)
+				}
 			}
 		}
 	}

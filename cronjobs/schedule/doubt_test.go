@@ -26,7 +26,7 @@ func TestMisleadingSchedulesGetAHint(t *testing.T) {
 		parse(t, spec, "UTC")
 		got := ""
 		if err := schedule.Doubt(spec); err != nil {
-			got = err.Error() + "; " + fail.Hint(err)
+			got = err.Error() + "; " + fail.Hint(err).Text
 		}
 		if got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", spec, got, want)

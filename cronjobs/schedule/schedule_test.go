@@ -275,7 +275,7 @@ func TestWrongSchedules(t *testing.T) {
 		if err == nil || err.Error() != want {
 			t.Errorf("%q: error is %v, want %s", spec, err, want)
 		}
-		if fail.Hint(err) == "" {
+		if fail.Hint(err).IsZero() {
 			t.Errorf("%q: no hint", spec)
 		}
 		if !s.IsZero() {
@@ -301,14 +301,14 @@ func TestParseDuration(t *testing.T) {
 	for _, text := range []string{
 		"", "5", "m", "d", "1d2w", "1h1d", "1y", "-5m", "+5m", "1d-5m", "1d ", " 1d", "1d1d", "200000000000w", "inf",
 	} {
-		if got, err := schedule.ParseDuration(text); err == nil || fail.Hint(err) == "" {
+		if got, err := schedule.ParseDuration(text); err == nil || fail.Hint(err).IsZero() {
 			t.Errorf("%q is %v (%v), with hint %q", text, got, err, fail.Hint(err))
 		}
 	}
 }
 
 func TestDescriptorWithoutAtSignGetsAHint(t *testing.T) {
-	if _, err := schedule.Parse("hourly", time.UTC); fail.Hint(err) != `write "@hourly"` {
+	if _, err := schedule.Parse("hourly", time.UTC); fail.Hint(err).Text != `write "@hourly"` {
 		t.Errorf("%v, with hint %q", err, fail.Hint(err))
 	}
 }

@@ -217,7 +217,7 @@ func TestListenFails(t *testing.T) {
 	}
 
 	s.options.Config = config.Server{Listen: "0.0.0.0:0"}
-	if _, err := Listen(s.options); !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "server.tokenFile") {
+	if _, err := Listen(s.options); !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, "server.tokenFile") {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,12 +72,14 @@ func (a *alerts) expectOneIncident(t *testing.T) {
 	defer a.mu.Unlock()
 	events := slices.DeleteFunc(a.got, func(e notify.Event) bool { return e.Kind == notify.Notice })
 	a.got = nil
-	events = slices.Compact(events) // a daemon can be killed between the delivery of an event and its record
+
+	// A daemon can be killed between the delivery of an event and its record.
+	events = slices.CompactFunc(events, func(a, b notify.Event) bool { return reflect.DeepEqual(a, b) })
 	switch {
 	case len(events) == 0:
 	case len(events) != 2 || events[0].Kind == notify.Recovery || events[1].Kind != notify.Recovery:
 		t.Errorf("one incident has had these events: %+v", events)
-	case !strings.Contains(events[0].Text, events[0].Instance) || !strings.Contains(events[0].Hint, "etcdha "):
+	case !strings.Contains(events[0].Text, events[0].Instance) || !strings.Contains(events[0].Hint.Text, "etcdha "):
 		t.Errorf("the alert lacks a host or a command: %+v", events[0])
 	}
 }

@@ -98,7 +98,7 @@ func (s *site) run(format string, args ...any) (string, error) {
 	line := fmt.Sprintf(format, args...)
 	err = command.Run(s.Context(), strings.Fields(line), "test")
 	os.Stdout, os.Stderr, s.now = stdout, stderr, s.now.Add(time.Second)
-	out := string(e2etest.ReadFile(s.T, file.Name())) + fail.Hint(err)
+	out := string(e2etest.ReadFile(s.T, file.Name())) + fail.Hint(err).Text
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", line, err, out)
 	}

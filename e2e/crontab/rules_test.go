@@ -260,7 +260,7 @@ func TestACronJobTellsOfASuspiciousBackup(t *testing.T) {
 	case !strings.Contains(log, accept):
 		t.Fatalf("%q is missing in:\n%s", accept, log)
 	}
-	if e := <-events; e.Kind != notify.Notice || !strings.Contains(e.Hint, accept) {
+	if e := <-events; e.Kind != notify.Notice || !strings.Contains(e.Hint.Text, accept) {
 		t.Errorf("event: %+v", e)
 	}
 }

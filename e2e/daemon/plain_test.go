@@ -41,7 +41,7 @@ func TestABucketWithoutKeysFailsAlone(t *testing.T) {
 		stdout, stderr, code := e2etest.Etcdha(t, "daemon", "check", "--config", file, mode)
 		e2etest.ExpectExit(t, code, 10, stderr)
 		expect.Contains(t, stdout, "store far: refusing")
-		expect.Contains(t, stderr, snapshot.NewKeyCommand)
+		expect.Contains(t, stderr, string(snapshot.NewKeyCommand))
 	}
 
 	e2etest.StartDaemon(t, "a", config, e2etest.BriefLease...)

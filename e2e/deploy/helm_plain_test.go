@@ -35,8 +35,8 @@ func TestChartRefusesTheSameBuckets_long(t *testing.T) {
 			_, ofCommand, _ := e2etest.Etcdha(t, "daemon", "manifest", "--config", file, "--image", "etcdha:1")
 			_, ofChart, _ := e2etest.Run(t, e2etest.Tool("helm"), "template", "etcdha", chart, imageSet, "--set-file=config="+file)
 
-			isRefused := strings.Contains(ofCommand, snapshot.NewKeyCommand)
-			expect.Equal(t, "the chart refuses\n"+text+ofChart, strings.Contains(ofChart, snapshot.NewKeyCommand), isRefused)
+			isRefused := strings.Contains(ofCommand, string(snapshot.NewKeyCommand))
+			expect.Equal(t, "the chart refuses\n"+text+ofChart, strings.Contains(ofChart, string(snapshot.NewKeyCommand)), isRefused)
 			if isRefused {
 				refusals++
 			}

@@ -51,7 +51,7 @@ func (l *life) loseNode() *node {
 		l.t.Errorf("the death of %s was reported after %v", n.name, took)
 	}
 
-	advice := alert.Hint
+	advice := alert.Hint.Text
 	if l.perhaps() {
 		advice = l.members[0].run("etcdha status").stdout
 	}
@@ -100,7 +100,7 @@ func (l *life) nodeReturns() {
 	const longestDelay = 100 * time.Second // of an alert about etcd
 	l.until("a false alert has had its time", func() error { return wait.That(time.Since(began) > longestDelay, "not yet") })
 
-	line := find(l.t, `etcdha member remove .*`, ofNode()[0].Hint)
+	line := find(l.t, `etcdha member remove .*`, ofNode()[0].Hint.Text)
 	for _, asked := range []string{"etcdha recover --yes", "etcdha status", "etcdha member status"} {
 		r := n.run(asked)
 		l.logf("%s%s", r.stdout, r.stderr)

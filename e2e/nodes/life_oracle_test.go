@@ -169,7 +169,7 @@ func (l *life) logInTo(e notify.Event) {
 func (l *life) awaitAlert(text string) (found notify.Event) {
 	l.until("an alert says "+text, func() error {
 		for _, found = range l.openAlerts() {
-			if strings.Contains(found.Text+found.Hint, text) {
+			if strings.Contains(found.Text+found.Hint.Text, text) {
 				return nil
 			}
 		}
@@ -187,7 +187,7 @@ func (l *life) noAlertAdvisesRecover(since time.Time, cutOff ...*node) {
 			isOfNode := strings.Contains(e.Text, "member "+n.name+" is down") || strings.Contains(e.Error, n.name+" does not answer")
 			return isOfNode && !strings.HasPrefix(e.Instance, n.name)
 		})
-		if e.Time.After(since) && !isOfMajority && strings.Contains(e.Text+e.Hint, "etcdha recover") {
+		if e.Time.After(since) && !isOfMajority && strings.Contains(e.Text+e.Hint.Text, "etcdha recover") {
 			l.t.Errorf("%s has advised a recovery: %s (%s)", e.Instance, e.Text, e.Hint)
 		}
 	}

@@ -41,7 +41,7 @@ func (l *life) revertVMs() {
 		l.collectWrites()
 		before = len(l.promised)
 	})
-	at := find(l.t, `etcdha recover (--at \S+)`, l.awaitAlert("etcdha recover --at").Hint)
+	at := find(l.t, `etcdha recover (--at \S+)`, l.awaitAlert("etcdha recover --at").Hint.Text)
 	l.awaitWrite()
 	l.members[0].eventually("etcdha recover --dry-run 2>&1 | grep -F -e '" + at + "'")
 	printed := l.recover("etcdha recover " + at)

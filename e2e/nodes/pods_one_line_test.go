@@ -73,7 +73,7 @@ AWS_EC2_METADATA_DISABLED=true
 // savesThroughAService adds a backup to the bucket of runsOneLine, and runs the job prune there.
 func (o operator) savesThroughAService() {
 	o.t.Helper()
-	o.types("rm -f etcdha-key etcdha-key.pub; " + snapshot.NewKeyCommand)
+	o.types("rm -f etcdha-key etcdha-key.pub; " + string(snapshot.NewKeyCommand))
 	o.follows("Save to S3 in the cluster")
 	o.types(strings.Replace(o.manual("Save to S3 in the cluster")[0], "--image", "--keep-last 1 --image", 1))
 	o.completes("snapshot", "prune")

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/statustest"
@@ -116,6 +117,21 @@ func TestTokenInAddress(t *testing.T) {
 	b.do(chromedp.Evaluate[chromedp.Void](comesBack))
 	b.until(`document.querySelector("[role=alert]").innerText.startsWith("The daemon needs the token again")`)
 	b.heard() // the refused requests are expected
+}
+
+// One click selects a command for copying, without the prose around it.
+func TestAClickSelectsACommand(t *testing.T) {
+	t.Parallel()
+	url, _ := serve(t, watch(statustest.In("quorum lost", "production")), config.Server{})
+	b := open(t)
+	b.do(chromedp.Navigate(url))
+	b.do(chromedp.Click(chromedp.CSS(".hint .command")))
+
+	selected := eval[string](b, `getSelection().toString()`)
+	expect.Equal(t, "selection", selected, eval[string](b, `document.querySelector(".hint .command").textContent`))
+	if hint := eval[string](b, `document.querySelector(".hint").textContent`); hint == selected {
+		t.Errorf("the whole hint is selected: %q", hint)
+	}
 }
 
 // The page does not update itself while text is selected, except after some time or for a new verdict.
@@ -236,7 +252,7 @@ func TestMarkupIsShownAsText(t *testing.T) {
 		`onerror="document.title = 'owned'"><svg onload="document.title = 'owned'">`
 	c := statustest.In("one store down", hostile)
 	c.Stores[0].Err, c.Members[0].Name, c.Members[0].Err, c.Members[0].Zone = hostile, hostile, hostile, hostile
-	c.Troubles = []status.Trouble{{Time: statustest.Now, What: hostile, Err: hostile, Hint: hostile}}
+	c.Troubles = []status.Trouble{{Time: statustest.Now, What: hostile, Err: hostile, Hint: advice.Prose(hostile)}}
 	url, _ := serve(t, watch(c, statustest.Healthy("b")), config.Server{})
 	b := open(t)
 	b.do(chromedp.Navigate(url))

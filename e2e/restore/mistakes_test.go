@@ -394,7 +394,7 @@ func (a *attempt) startBesideQuorum() {
 	})
 	a.check(errors.New("only one member was restored"))
 
-	a.follow(lost, status.Findings[0].Remedy)
+	a.follow(lost, status.Findings[0].Remedy.Text)
 	a.checkNothingLost(acknowledged)
 }
 

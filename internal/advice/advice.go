@@ -1,5 +1,5 @@
-// Package advice builds the command lines that etcdha suggests for membership changes. The command that prints a
-// suggestion appends the user's connection flags: see option.AddTypedFlags.
+// Package advice has the hints that etcdha gives, and the commands in them. It also builds the command lines for membership
+// changes. The command that prints a hint adds the user's connection flags: see option.AddTypedFlags.
 package advice
 
 import (
@@ -35,7 +35,7 @@ const (
 
 // AskStatus refers the user to etcdha member status. Messages use AskStatus when the layout or the members are unknown,
 // for example because the cluster does not respond yet.
-const AskStatus = "for the command, see: etcdha member status"
+var AskStatus = Hintf("for the command, see: %s", Command("etcdha member status"))
 
 // CleanUp points to the steps that remove etcd and its secrets from a host that has left the cluster. Stopping the service
 // is not enough, because the secrets would stay on the host.
@@ -53,7 +53,7 @@ type Change struct {
 }
 
 // Line returns the command line for a change.
-func (l Layout) Line(c Change) string {
+func (l Layout) Line(c Change) Command {
 	words := []string{"etcdha member", c.Verb}
 	for _, name := range c.Names {
 		if name == NewHost && l == ByHand {
@@ -76,14 +76,14 @@ func (l Layout) Line(c Change) string {
 		words = append(words, "--gone="+text.Quote(strings.Join(c.Gone, ",")))
 	}
 
-	return strings.Join(words, " ")
+	return Command(strings.Join(words, " "))
 }
 
 // Add returns the command line that adds a member on a host. The host may be the placeholder [NewHost].
-func (l Layout) Add(host string) string { return l.Line(Change{Verb: "add", Names: []string{host}}) }
+func (l Layout) Add(host string) Command { return l.Line(Change{Verb: "add", Names: []string{host}}) }
 
 // AddNew returns the command line that adds members on count new hosts, with a placeholder for each.
-func (l Layout) AddNew(count int) string {
+func (l Layout) AddNew(count int) Command {
 	if count == 1 {
 		return l.Add(NewHost)
 	}
@@ -96,28 +96,28 @@ func (l Layout) AddNew(count int) string {
 }
 
 // Remove returns the command line that removes a member whose host may still be running.
-func (l Layout) Remove(name string) string {
+func (l Layout) Remove(name string) Command {
 	return l.Line(Change{Verb: "remove", Names: []string{name}})
 }
 
 // Replace returns the command line that moves a member to a new host.
-func (l Layout) Replace(name string) string {
+func (l Layout) Replace(name string) Command {
 	return l.Line(Change{Verb: "replace", Names: []string{name, NewHost}})
 }
 
 // RemoveLost returns the command line that removes a member whose host is lost.
-func (l Layout) RemoveLost(name string) string {
+func (l Layout) RemoveLost(name string) Command {
 	return l.Line(Change{Verb: "remove", Names: []string{name}, Gone: []string{name}})
 }
 
 // ReplaceLost returns the command line that replaces a member whose host is lost.
-func (l Layout) ReplaceLost(name string) string {
+func (l Layout) ReplaceLost(name string) Command {
 	return l.Line(Change{Verb: "replace", Names: []string{name, NewHost}, Gone: []string{name}})
 }
 
 // Rebuild returns the command line that recreates a member with fresh data on the same host. On a control-plane node, the
 // command replaces only etcd.
-func (l Layout) Rebuild(name string, peerURLs []string) string {
+func (l Layout) Rebuild(name string, peerURLs []string) Command {
 	if l == Nodes {
 		l = Hosts
 	}
@@ -128,14 +128,14 @@ func (l Layout) Rebuild(name string, peerURLs []string) string {
 // on the [Layout].
 
 // Promote returns the command line that promotes a learner to a voter.
-func Promote(name string) string { return ByHand.Line(Change{Verb: "promote", Names: []string{name}}) }
+func Promote(name string) Command { return ByHand.Line(Change{Verb: "promote", Names: []string{name}}) }
 
 // Update returns the command line that changes the peer URLs of a member. A URL may be the placeholder [AnyURL].
-func Update(name string, peerURLs ...string) string {
+func Update(name string, peerURLs ...string) Command {
 	return ByHand.Line(Change{Verb: "update", Names: []string{name}, PeerURLs: peerURLs})
 }
 
 // MoveLeader returns the command line that makes a member the leader.
-func MoveLeader(name string) string {
+func MoveLeader(name string) Command {
 	return ByHand.Line(Change{Verb: "move-leader", Names: []string{name}})
 }

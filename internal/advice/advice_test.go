@@ -14,7 +14,7 @@ import (
 
 func TestLines(t *testing.T) {
 	urls := []string{"https://192.0.2.3:2380"}
-	for _, c := range []struct{ got, want string }{
+	for _, c := range []struct{ got, want Command }{
 		{Nodes.ReplaceLost("cp3"), "replace cp3 HOST --ssh --control-plane --gone=cp3"},
 		{Hosts.ReplaceLost("cp3"), "replace cp3 HOST --ssh --gone=cp3"},
 		{ByHand.ReplaceLost("cp3"), "replace cp3 NEW --peer-urls=URL"},

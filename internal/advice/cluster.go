@@ -2,7 +2,6 @@ package advice
 
 import (
 	"regexp"
-	"strings"
 
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -35,39 +34,32 @@ func named(commands string) *regexp.Regexp { return regexp.MustCompile(`^(` + co
 // ForCluster makes the etcdha commands in a hint select one of the clusters in a configuration file.
 //
 // isNamed is true if the user has named the file, so that a command would not find it by itself.
-//
-// The flags go directly after a command's name, because it is hard to tell where a command ends inside a sentence.
-func ForCluster(hint, file, cluster string, isNamed bool) string {
-	parts := strings.Split(hint, program)
-	for i := 1; i < len(parts); i++ {
-		parts[i] = selectCluster(parts[i], file, cluster, isNamed)
-	}
-	return strings.Join(parts, "")
+func ForCluster(hint Hint, file, cluster string, isNamed bool) Hint {
+	return hint.Edit(func(c Command) Command {
+		return c.EditCalls(func(call *Call) { selectCluster(call, file, cluster, isNamed) })
+	})
 }
 
-const program = "etcdha "
-
-// selectCluster takes the text that follows the program's name, and returns it with that name and the selection of the cluster.
-func selectCluster(rest, file, cluster string, isNamed bool) string {
+// selectCluster adds the selection of the cluster after the name of the command.
+func selectCluster(call *Call, file, cluster string, isNamed bool) {
 	for _, s := range selectors {
-		name := s.command.FindString(rest)
+		name := s.command.FindString(call.Args)
 		if name == "" {
 			continue
 		}
 
-		line, _, _ := strings.Cut(rest, "\n")
-		command := program + name
+		flags := ""
 		needsFile := s.config || s.cluster && isNamed
-		if needsFile && !strings.Contains(line, " --config ") {
-			command += " --config " + text.Quote(file)
+		if needsFile && !call.HasFlag("config") {
+			flags += " --config " + text.Quote(file)
 		}
-		if s.cluster && !strings.Contains(line, " --cluster ") {
-			command += " --cluster " + text.Quote(cluster)
+		if s.cluster && !call.HasFlag("cluster") {
+			flags += " --cluster " + text.Quote(cluster)
 		}
 		if s.variable {
-			command = "ETCDHA_CLUSTER=" + text.Quote(cluster) + " " + command
+			call.Variables = "ETCDHA_CLUSTER=" + text.Quote(cluster) + " "
 		}
-		return command + rest[len(name):]
+		call.Args = name + flags + call.Args[len(name):]
+		return
 	}
-	return program + rest
 }

@@ -7,22 +7,31 @@ import (
 )
 
 func TestForCluster(t *testing.T) {
-	for _, c := range []struct{ hint, want string }{
-		{"to see why: etcdha member status", "to see why: etcdha member status --config /c --cluster b"},
-		{"etcdha snapshot save && etcdha snapshot verify latest",
-			"etcdha snapshot save --config /c --cluster b && etcdha snapshot verify --config /c --cluster b latest"},
-		{"etcdha daemon --once verify-sample, as root", "etcdha daemon --once verify-sample --config /c --cluster b, as root"},
-		{"etcdha compact && etcdha alarm disarm",
-			"ETCDHA_CLUSTER=b etcdha compact --config /c && ETCDHA_CLUSTER=b etcdha alarm disarm --config /c"},
-		{"etcdha init --add-store URL", "etcdha init --add-store URL --config /c --cluster b"},
-		{"etcdha recover --at TIME", "etcdha recover --cluster b --at TIME"},
-		{"etcdha daemon check\netcdha member guard", "etcdha daemon check --config /c\netcdha member guard"},
-		{"etcdha snapshot list --cluster b/LINEAGE", "etcdha snapshot list --config /c --cluster b/LINEAGE"},
-		{"etcdha audit\nor add --cluster NAME", "etcdha audit --config /c --cluster b\nor add --cluster NAME"},
-		{"etcdha recovers it; run etcdha daemon without --once", "etcdha recovers it; run etcdha daemon without --once"},
+	for command, want := range map[Command]string{
+		"etcdha member status": "etcdha member status --config /c --cluster b",
+		"etcdha snapshot save && etcdha snapshot verify latest": "etcdha snapshot save --config /c --cluster b && " +
+			"etcdha snapshot verify --config /c --cluster b latest",
+		"etcdha compact && etcdha alarm disarm": "ETCDHA_CLUSTER=b etcdha compact --config /c && " +
+			"ETCDHA_CLUSTER=b etcdha alarm disarm --config /c",
+		"etcdha daemon --once verify-sample":       "etcdha daemon --once verify-sample --config /c --cluster b",
+		"etcdha init --add-store URL":              "etcdha init --add-store URL --config /c --cluster b",
+		"etcdha recover --at TIME":                 "etcdha recover --cluster b --at TIME",
+		"etcdha daemon check\netcdha member guard": "etcdha daemon check --config /c\netcdha member guard",
+		"etcdha snapshot list --cluster b/LINEAGE": "etcdha snapshot list --config /c --cluster b/LINEAGE",
+		"sudo etcdha status >log # etcdha audit":   "sudo etcdha status --config /c >log # etcdha audit",
+		"journalctl -u etcdha":                     "journalctl -u etcdha",
 	} {
-		expect.Equal(t, c.hint, ForCluster(c.hint, "/c", "b", false), c.want)
+		expect.Equal(t, string(command), ForCluster(command.Hint(), "/c", "b", false), Command(want).Hint())
 	}
-	expect.Equal(t, "a named file", ForCluster("etcdha recover", "/c", "b", true), "etcdha recover --config /c --cluster b")
-	expect.Equal(t, "a path with a space", ForCluster("etcdha status", "/my file", "b", false), "etcdha status --config '/my file'")
+
+	named := ForCluster(Command("etcdha recover").Hint(), "/c", "b", true)
+	expect.Equal(t, "a named file", named.Text, "etcdha recover --config /c --cluster b")
+	spaced := ForCluster(Command("etcdha status").Hint(), "/my file", "b", false)
+	expect.Equal(t, "a path with a space", spaced.Text, "etcdha status --config '/my file'")
+}
+
+func TestProseDoesNotChangeACommand(t *testing.T) {
+	hint := Hintf("etcdha status has failed; run %s or add --cluster NAME", Command("etcdha audit"))
+	want := "etcdha status has failed; run etcdha audit --config /c --cluster b or add --cluster NAME"
+	expect.Equal(t, "hint", ForCluster(hint, "/c", "b", false).Text, want)
 }

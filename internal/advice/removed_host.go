@@ -29,7 +29,7 @@ type RemovedHost struct {
 //
 // taken lists the names and addresses of the current members. CleanUp skips these addresses, because the command would
 // otherwise remove a current member. It never uses the host name, which may now resolve to a replacement host.
-func (h RemovedHost) CleanUp(taken []string) string {
+func (h RemovedHost) CleanUp(taken []string) Command {
 	for _, address := range h.Addresses {
 		ip := net.ParseIP(address)
 		isTaken := slices.ContainsFunc(taken, func(other string) bool { return ip.Equal(net.ParseIP(other)) })

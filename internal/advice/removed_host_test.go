@@ -8,7 +8,7 @@ func TestCleanUpOfARemovedHost(t *testing.T) {
 
 	for name, test := range map[string]struct {
 		host RemovedHost
-		want string
+		want Command
 	}{
 		"a stacked node":   {RemovedHost{Addresses: own, Host: Host{HasKubelet: true, UsesOwnEtcd: true}}, line + " --control-plane"},
 		"a unit on a node": {RemovedHost{Addresses: own, Host: Host{HasKubelet: true, UsesOwnEtcd: true, HasEtcdUnit: true}}, line},

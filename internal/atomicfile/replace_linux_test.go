@@ -145,10 +145,10 @@ func TestReplaceRefuses(t *testing.T) {
 // The short error of the system is explained.
 func TestImmutableFile(t *testing.T) {
 	err := hintImmutable(&os.LinkError{Op: "rename", Old: ".x.tmp", New: "kube-apiserver.yaml", Err: syscall.EPERM})
-	if !strings.Contains(fail.Hint(err), "chattr -i") {
+	if !strings.Contains(fail.Hint(err).Text, "chattr -i") {
 		t.Errorf("hint: %q", fail.Hint(err))
 	}
-	if err := hintImmutable(syscall.ENOSPC); fail.Hint(err) != "" {
+	if err := hintImmutable(syscall.ENOSPC); !fail.Hint(err).IsZero() {
 		t.Errorf("hint: %q", fail.Hint(err))
 	}
 }

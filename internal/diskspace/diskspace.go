@@ -104,8 +104,8 @@ const (
 var ErrReserved = errors.New("the free space is reserved")
 
 // Check returns an error if a directory does not have room for the needed bytes at the context's priority. The error
-// carries the given hint, and may be [ErrReserved]. Other processes may use the space later, so writers must still handle
-// a full disk.
+// carries the given hint unless that is "", and may be [ErrReserved]. Other processes may use the space later, so writers must
+// still handle a full disk.
 func Check(ctx context.Context, dir string, need int64, hint string) error {
 	return checkMore(ctx, dir, 0, need, hint)
 }

@@ -16,7 +16,7 @@ func TestCheckReportsMissingSpaceOrDirectory(t *testing.T) {
 	}
 	err := diskspace.Check(t.Context(), dir, 1<<60, "elsewhere")
 	expect.Contains(t, err, "no room in "+dir+": ", fmt.Sprintf("%d MiB are needed", 1<<40+1))
-	if hint := fail.Hint(err); hint != "elsewhere" {
+	if hint := fail.Hint(err).Text; hint != "elsewhere" {
 		t.Errorf("hint %q", hint)
 	}
 	err = diskspace.Check(t.Context(), dir+"/missing", 1, "elsewhere")

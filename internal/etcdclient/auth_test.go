@@ -74,7 +74,7 @@ func TestPermissionErrors(t *testing.T) {
 				defer client.Close()
 				err = etcdclient.Explain(endpoint, c.do(ctx, client))
 			}
-			if reason, hint := reasonOf(err, endpoint), fail.Hint(err); reason != c.reason || !strings.Contains(hint, c.hint) {
+			if reason, hint := reasonOf(err, endpoint), fail.Hint(err).Text; reason != c.reason || !strings.Contains(hint, c.hint) {
 				t.Errorf("%v (hint: %s); want %s (hint: %s)", err, hint, c.reason, c.hint)
 			}
 		})
@@ -108,7 +108,7 @@ func TestLoginWithoutQuorum(t *testing.T) {
 	if reason := reasonOf(err, endpoint); reason != "the member has no leader, and password logins do not work without quorum" {
 		t.Errorf("the reason is %q", reason)
 	}
-	if hint := fail.Hint(err); !strings.Contains(hint, "use a client certificate whose common name is a user with the root role") ||
+	if hint := fail.Hint(err).Text; !strings.Contains(hint, "use a client certificate whose common name is a user with the root role") ||
 		!strings.Contains(hint, "copy its data directory") {
 		t.Errorf("the hint is %q", hint)
 	}
@@ -195,7 +195,7 @@ func TestExplainKeepsTheCause(t *testing.T) {
 	} {
 		err := etcdclient.Explain("here", c.cause)
 		expect.Equal(t, "message", err.Error(), c.message)
-		expect.Equal(t, c.message+": has a hint", fail.Hint(err) != "", c.hint != "")
+		expect.Equal(t, c.message+": has a hint", !fail.Hint(err).IsZero(), c.hint != "")
 		expect.Contains(t, fail.Hint(err), c.hint)
 		if !errors.Is(err, c.cause) {
 			t.Errorf("%v has lost its cause %v", err, c.cause)

@@ -27,7 +27,7 @@ func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error 
 	}
 
 	// If the reason is still unclear, ask the server for its TLS alert.
-	if fail.Hint(explained) == "" || hasReason(explained, closed) {
+	if fail.Hint(explained).IsZero() || hasReason(explained, closed) {
 		if alert := c.alert(ctx, endpoint); alert != nil {
 			explained = Explain(endpoint, alert)
 		}

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -145,18 +146,18 @@ func Explain(endpoint string, err error) error {
 
 	for _, e := range explanations {
 		if strings.Contains(text, e.fragment) {
-			return withProxyFailure(&endpointError{endpoint, e.reason, err}, e.hint)
+			return withProxyFailure(&endpointError{endpoint, e.reason, err}, advice.Prose(e.hint))
 		}
 	}
 	if strings.Contains(text, rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)) {
-		return fail.WithHint(&endpointError{endpoint, ErrLearner.Error(), errors.Join(ErrLearner, err)}, learnerHint)
+		return fail.WithHint(&endpointError{endpoint, ErrLearner.Error(), errors.Join(ErrLearner, err)}, "%s", learnerHint)
 	}
 	if IsTimeout(err) {
 		return fail.WithHint(&endpointError{endpoint, noAnswer, err},
 			"check the endpoint, and whether a firewall is dropping packets; if the member is just slow, increase the timeout or reduce its load")
 	}
 	if match := dialFailure.FindStringSubmatch(text); match != nil {
-		return withProxyFailure(&endpointError{endpoint, match[1], err}, hostDownHint)
+		return withProxyFailure(&endpointError{endpoint, match[1], err}, advice.Prose(hostDownHint))
 	}
 
 	if s, ok := status.FromError(err); ok {

@@ -131,8 +131,8 @@ func TestWhyAConnectionFails(t *testing.T) {
 				t.Errorf("got the error %v, want a reason that begins with %q", err, c.reason)
 			}
 			expect.Contains(t, fail.Hint(err), c.hint)
-			ofOthers := strings.NewReplacer("--trusted-ca-file", "", installer.Renew, "")
-			if said := ofOthers.Replace(reasonOf(err, c.endpoint) + fail.Hint(err)); strings.Contains(said, "--") {
+			ofOthers := strings.NewReplacer("--trusted-ca-file", "", string(installer.Renew), "")
+			if said := ofOthers.Replace(reasonOf(err, c.endpoint) + fail.Hint(err).Text); strings.Contains(said, "--") {
 				t.Errorf("%q names a flag that a connection of a file does not have", said)
 			}
 		})
@@ -156,7 +156,7 @@ func TestDialErrorsAreShort(t *testing.T) {
 		raw := status.Errorf(codes.Unavailable, "connection error: desc = %q", "transport: Error while dialing: "+cause)
 
 		err := etcdclient.Explain(endpoint, raw)
-		if reasonOf(err, endpoint) != want || fail.Hint(err) == "" {
+		if reasonOf(err, endpoint) != want || fail.Hint(err).IsZero() {
 			t.Errorf("%s: got %v (hint: %s), want %s and a hint", cause, err, fail.Hint(err), want)
 		}
 	}
@@ -227,7 +227,7 @@ func reasonOf(err error, endpoint string) string {
 func TestARefusalNamesTheLoopbackAddressOfAName(t *testing.T) {
 	err := etcdclient.Explain("https://m1.example.com:2379", errors.New("dial tcp 127.0.1.1:2379: connect: connection refused"))
 
-	if !strings.Contains(err.Error(), "127.0.1.1") || !strings.Contains(fail.Hint(err), "/etc/hosts") {
+	if !strings.Contains(err.Error(), "127.0.1.1") || !strings.Contains(fail.Hint(err).Text, "/etc/hosts") {
 		t.Errorf("got %v, with the hint %q", err, fail.Hint(err))
 	}
 	if !etcdclient.Down(err) {

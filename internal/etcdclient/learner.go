@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
@@ -18,7 +19,8 @@ import (
 // serializable read and a request for a snapshot. It does not even list the members.
 var ErrLearner = errors.New("the member is a learner")
 
-const learnerHint = "a learner serves almost no requests, so use the client URL of a voter; if no voter is left: etcdha recover"
+var learnerHint = advice.Hintf("a learner serves almost no requests, so use the client URL of a voter; if no voter is left: %s",
+	advice.Command("etcdha recover"))
 
 // isLearnerRefusal reports whether err is the unwrapped error with which a learner refuses a request. Its gRPC code is no
 // evidence, because etcd 3.5 uses Unavailable.

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -134,10 +135,10 @@ var proxyFailure = regexp.MustCompile(`; the proxy \S+ (does not answer|refuses 
 
 // withProxyFailure adds a hint to an endpoint error. If the proxy failed too, the message and the hint mention the proxy,
 // because the proxy may be the only route to a healthy member.
-func withProxyFailure(e *endpointError, hint string) error {
+func withProxyFailure(e *endpointError, hint advice.Hint) error {
 	if failure := proxyFailure.FindString(e.err.Error()); failure != "" {
 		e.reason += failure
-		hint = "if this host reaches etcd only through that proxy, check HTTPS_PROXY first\n" + hint
+		hint = advice.Hintf("if this host reaches etcd only through that proxy, check HTTPS_PROXY first\n%s", hint)
 	}
 	return fail.WithHint(e, "%s", hint)
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/silence"
@@ -109,11 +110,11 @@ func (c Config) investigate(ctx context.Context, endpoint string, err error) err
 	conn, dialErr := (&net.Dialer{Timeout: reachabilityTimeout}).DialContext(ctx, networkOf(endpoint), hostOf(endpoint))
 	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
 		return withReason(endpoint, err, noConnection,
-			"check the address, whether the host is up, and the proxy "+proxy.Host+" set in HTTPS_PROXY")
+			advice.Hintf("check the address, whether the host is up, and the proxy %s set in HTTPS_PROXY", proxy.Host))
 	}
 	if dialErr != nil {
 		return withReason(endpoint, err, noConnection,
-			"check the address, and whether its host is up; if the host is up, a firewall is dropping packets")
+			advice.Prose("check the address, and whether its host is up; if the host is up, a firewall is dropping packets"))
 	}
 	defer conn.Close()
 
@@ -123,13 +124,13 @@ func (c Config) investigate(ctx context.Context, endpoint string, err error) err
 		}
 	}
 	if responds(ctx, conn, tlsConfig) {
-		return withReason(endpoint, err, noAnswer, "the member is up, but slow: increase the timeout, or reduce its load")
+		return withReason(endpoint, err, noAnswer, advice.Prose("the member is up, but slow: increase the timeout, or reduce its load"))
 	}
 	return c.noMajorityError(ctx, endpoint, tlsConfig, err)
 }
 
 // withReason wraps the error of a request with the given reason and hint.
-func withReason(endpoint string, err error, reason, hint string) error {
+func withReason(endpoint string, err error, reason string, hint advice.Hint) error {
 	if known, ok := errors.AsType[*endpointError](err); ok {
 		err = known.err // drop the earlier, less specific reason and hint
 	}
@@ -157,9 +158,9 @@ func responds(ctx context.Context, conn net.Conn, tlsConfig *tls.Config) bool {
 // noMajorityError builds the error for an etcd that accepts connections but does not serve clients yet. The error names the
 // unreachable members, if they are known.
 func (c Config) noMajorityError(ctx context.Context, endpoint string, tlsConfig *tls.Config, err error) error {
-	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\n" +
+	start := advice.Prose("start etcd on the other members' hosts; if a majority starts, nothing is lost\n" +
 		"if the other members are already running, their addresses may have changed: docs/recover.md#new-addresses\n" +
-		"if a majority will never start: docs/recover.md"
+		"if a majority will never start: docs/recover.md")
 
 	members, askErr := fetchPeerMembers(ctx, peerURL(endpoint, tlsConfig != nil), tlsConfig)
 	if askErr != nil {
@@ -176,7 +177,7 @@ func (c Config) noMajorityError(ctx context.Context, endpoint string, tlsConfig 
 	if len(missing) == 0 {
 		return withReason(endpoint, err, "etcd is running, but "+ErrSearching.Error()+
 			". All members accept connections, so they may still be connecting to each other",
-			"try again in a minute; if the members still do not connect, check etcd's log")
+			advice.Prose("try again in a minute; if the members still do not connect, check etcd's log"))
 	}
 	return withReason(endpoint, err, "etcd is running, but "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)
 }

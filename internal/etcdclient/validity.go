@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -21,9 +22,12 @@ const refusedAsExpired = "the client certificate has expired according to the se
 // unknown without a connection.
 var hostCommands = sync.OnceValue(func() installer.Commands { return etcdflags.OfHost("/").CommandsFor(0) })
 
+const showClock advice.Command = "date -u"
+
 // validityProblem explains why a certificate is outside its validity period.
 type validityProblem struct {
-	text, hint string
+	text       string
+	hint       advice.Hint
 	hasExpired bool // false means that the certificate is not valid yet
 }
 
@@ -42,8 +46,8 @@ func parseValidityProblem(text string) (p validityProblem, ok bool) {
 	}
 	return validityProblem{
 		text: fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
-		hint: "compare the clocks of the hosts (date -u); if this host's clock is right, " +
-			"the certificate was issued on a host whose clock was ahead: renew the certificate",
+		hint: advice.Hintf("compare the clocks of the hosts (%s); if this host's clock is right, "+
+			"the certificate was issued on a host whose clock was ahead: renew the certificate", showClock),
 	}, true
 }
 
@@ -89,7 +93,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 		}
 
 		if last.hasExpired && file.name == c.CACert {
-			last.hint = "kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
+			last.hint = advice.Prose("kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/")
 		}
 		if last.text == "" {
 			continue
@@ -111,5 +115,6 @@ func (c Config) clocksDiffer(endpoint string, err error) error {
 		return Explain(endpoint, err)
 	}
 	return withReason(endpoint, err, fmt.Sprintf("the server rejected the client certificate %s as expired, but it is valid from %s to %s",
-		c.Cert, certs[0].NotBefore.Format(time.RFC3339), certs[0].NotAfter.Format(time.RFC3339)), "compare the clocks of both hosts: date -u")
+		c.Cert, certs[0].NotBefore.Format(time.RFC3339), certs[0].NotAfter.Format(time.RFC3339)),
+		advice.Hintf("compare the clocks of both hosts: %s", showClock))
 }

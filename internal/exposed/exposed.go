@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -26,7 +27,7 @@ func Warn(log *slog.Logger, store string) {
 	defer cancel()
 	fi, err := timer.Within(ctx, log, 0, func() (os.FileInfo, error) { return os.Stat(u.Path) })
 	if err == nil && fi.Mode().Perm()&0o002 != 0 {
-		log.Warn("every user of this host can remove or replace the backups in this store; to prevent this, run chmod o-w DIRECTORY",
-			"store", store)
+		log.Warn("every user of this host can remove or replace the backups in this store",
+			"store", store, "hint", advice.Hintf("to prevent this, run %s", advice.Command("chmod o-w DIRECTORY")))
 	}
 }

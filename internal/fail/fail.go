@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // Kinds of failure. All other errors are ordinary failures.
@@ -50,13 +52,13 @@ func Verificationf(format string, args ...any) error {
 	return As(ErrVerification, fmt.Errorf(format, args...))
 }
 
-// WithHint adds a hint to an error. If the error already has a hint, that hint is kept, because the innermost hint is the
-// most specific.
+// WithHint adds a hint to an error, formatted by [advice.Hintf]. If the error already has a hint, that hint is kept, because the
+// innermost hint is the most specific.
 func WithHint(err error, format string, args ...any) error {
-	if err == nil || Hint(err) != "" {
+	if err == nil || !Hint(err).IsZero() {
 		return err
 	}
-	return &hinted{err: err, hint: fmt.Sprintf(format, args...)}
+	return &hinted{err: err, hint: advice.Hintf(format, args...)}
 }
 
 // ReplaceHint replaces the hint of an error. The result has the same message and kind, but does not unwrap to the original error.
@@ -67,12 +69,12 @@ func ReplaceHint(err error, format string, args ...any) error {
 	return WithHint(opaque{err}, format, args...)
 }
 
-// Hint returns the hint of err, or "".
-func Hint(err error) string {
+// Hint returns the hint of err, or an empty hint.
+func Hint(err error) advice.Hint {
 	if h, ok := errors.AsType[*hinted](err); ok {
 		return h.hint
 	}
-	return ""
+	return advice.Hint{}
 }
 
 type marked struct{ err, kind error }
@@ -95,7 +97,7 @@ func (o opaque) Is(target error) bool { return errors.Is(o.err, target) }
 
 type hinted struct {
 	err  error
-	hint string
+	hint advice.Hint
 }
 
 func (h *hinted) Error() string { return h.err.Error() }

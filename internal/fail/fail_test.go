@@ -66,7 +66,7 @@ func TestInnermostHintWins(t *testing.T) {
 	err := fail.WithHint(errors.New("refused"), "is %s running?", "etcd")
 	err = fmt.Errorf("dial: %w", fail.As(fail.ErrUnsafe, err))
 	err = fail.WithHint(fmt.Errorf("save: %w", err), "ask somebody else")
-	if hint := fail.Hint(err); hint != "is etcd running?" {
+	if hint := fail.Hint(err).Text; hint != "is etcd running?" {
 		t.Errorf("hint is %q", hint)
 	}
 	if err.Error() != "save: dial: refused" {
@@ -91,10 +91,10 @@ func TestHintOfAWrappedError(t *testing.T) {
 		"second of two wrapped":     fmt.Errorf("%w (%w)", usage, hinted),
 		"joined to another, second": errors.Join(hinted, fail.WithHint(plain, "do that")),
 	} {
-		if hint := fail.Hint(err); hint != want {
+		if hint := fail.Hint(err).Text; hint != want {
 			t.Errorf("%s: hint is %q, want %q", name, hint, want)
 		}
-		if hint := fail.Hint(fail.WithHint(err, "something vague")); hint != want {
+		if hint := fail.Hint(fail.WithHint(err, "something vague")).Text; hint != want {
 			t.Errorf("%s: a later hint wins: %q", name, hint)
 		}
 	}
@@ -110,7 +110,7 @@ func TestNoErrorNoHint(t *testing.T) {
 		}
 	}
 	for _, err := range []error{nil, io.EOF, fail.Usagef("usage"), errors.Join(io.EOF, fail.Unsafef("unsafe"))} {
-		if hint := fail.Hint(err); hint != "" {
+		if hint := fail.Hint(err).Text; hint != "" {
 			t.Errorf("%v has the hint %q", err, hint)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // Weight is the severity of a fact.
@@ -22,7 +24,7 @@ type Fact struct {
 	Subjects []string // the members or the stores concerned
 	Weight   Weight
 	Text     string
-	Remedy   string
+	Remedy   advice.Hint
 }
 
 // Subjects splits comma-separated lists of names into one slice.
@@ -116,7 +118,7 @@ func (c *Cause) addEffect(effect Fact, isShown bool) {
 		// Warn that one more failure will stop the cluster, unless a CORRUPT alarm has already stopped it.
 		c.Text += ". " + AtLimit
 	case effect.Code == QuorumLost && c.Code == QuorumNoLeader:
-		c.Remedy += "\nif that lasts: " + effect.Remedy
+		c.Remedy = advice.Hintf("%s\nif that lasts: %s", c.Remedy, effect.Remedy)
 	}
 
 	if isShown {
@@ -169,7 +171,7 @@ func explain(facts []Fact, i int) (cause int, isShown bool) {
 func worstLike(facts []Fact, like Fact) int {
 	worst := -1
 	for i, f := range facts {
-		isLike := f.Code == like.Code && f.Remedy == like.Remedy
+		isLike := f.Code == like.Code && f.Remedy.Text == like.Remedy.Text
 		if isLike && (worst < 0 || f.Weight > facts[worst].Weight) {
 			worst = i
 		}

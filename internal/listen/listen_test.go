@@ -83,7 +83,7 @@ func TestActiveSocketIsNotReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := Unix(path); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) == "" {
+	if _, err := Unix(path); !errors.Is(err, fail.ErrUsage) || fail.Hint(err).IsZero() {
 		t.Errorf("a second one: %v", err)
 	}
 	if c, err := net.Dial("unix", path); err != nil {
@@ -149,7 +149,7 @@ func TestSocketWithFullBacklogIsNotReplaced(t *testing.T) {
 		defer c.Close()
 	}
 
-	if _, err := Unix(path); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) == "" {
+	if _, err := Unix(path); !errors.Is(err, fail.ErrUsage) || fail.Hint(err).IsZero() {
 		t.Errorf("in its place: %v", err)
 	}
 }
@@ -176,7 +176,7 @@ func TestLongPath(t *testing.T) {
 	}
 	l.Close()
 
-	if _, err := Unix(filepath.Join(long+"d", "s")); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) == "" {
+	if _, err := Unix(filepath.Join(long+"d", "s")); !errors.Is(err, fail.ErrUsage) || fail.Hint(err).IsZero() {
 		t.Errorf("one byte more: %v", err)
 	}
 	if _, err := Unix(filepath.Join(dir, strings.Repeat("n", maxPath))); !errors.Is(err, fail.ErrUsage) {

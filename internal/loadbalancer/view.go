@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -138,11 +139,11 @@ func addressesIn(cert *x509.Certificate) []string {
 }
 
 // HealthRemedy is what to do if clients reach an apiserver that is not ready.
-const HealthRemedy = "configure the load balancer to check GET /readyz of each apiserver over TLS, as in the output of: " +
-	"etcdha loadbalancer --render haproxy"
+var HealthRemedy = advice.Hintf("configure the load balancer to check GET /readyz of each apiserver over TLS, as in the output of: %s",
+	advice.Command("etcdha loadbalancer --render haproxy"))
 
 // CertificateRemedy returns what to do if the certificate of an apiserver is not valid for the host of the load balancer.
-func CertificateRemedy(host string) string {
-	return "add " + host + " to apiServer.certSANs in kubeadm's configuration; then remove apiserver.crt and apiserver.key, and run: " +
-		"kubeadm init phase certs apiserver --config FILE"
+func CertificateRemedy(host string) advice.Hint {
+	return advice.Hintf("add %s to apiServer.certSANs in kubeadm's configuration; then remove apiserver.crt and apiserver.key, and run: %s",
+		host, advice.Command("kubeadm init phase certs apiserver --config FILE"))
 }

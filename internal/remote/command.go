@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -89,9 +90,10 @@ type Result struct {
 
 // A Failure is an error of another process. It has the same JSON format as the last record in etcdha's log.
 type Failure struct {
-	Message string `json:"error"`
-	Hint    string `json:"hint,omitempty"`
-	Code    int    `json:"code,omitempty"` // exit code of etcdha
+	Message  string           `json:"error"`
+	Hint     string           `json:"hint,omitempty"`
+	Commands []advice.Command `json:"commands,omitempty"` // the commands in Hint
+	Code     int              `json:"code,omitempty"`     // exit code of etcdha
 }
 
 // NewFailure returns a Failure with the message and hint of err. It returns nil if err is nil.
@@ -99,8 +101,12 @@ func NewFailure(err error) *Failure {
 	if err == nil {
 		return nil
 	}
-	return &Failure{Message: err.Error(), Hint: fail.Hint(err)}
+	hint := fail.Hint(err)
+	return &Failure{Message: err.Error(), Hint: hint.Text, Commands: hint.Commands}
 }
+
+// Advice returns the hint with its commands.
+func (f *Failure) Advice() advice.Hint { return advice.Hint{Text: f.Hint, Commands: f.Commands} }
 
 func (f *Failure) Error() string { return f.Message }
 
@@ -125,7 +131,7 @@ func (f *Failure) Err() (err error) {
 		err = fail.As(kind, err)
 	}
 	if f.Hint != "" {
-		err = fail.WithHint(err, "%s", f.Hint)
+		err = fail.WithHint(err, "%s", f.Advice())
 	}
 	return err
 }

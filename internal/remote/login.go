@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -103,7 +104,7 @@ func Dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 		return c, nil
 	}
 	return nil, fail.ReplaceHint(fmt.Errorf("%w; without sudo: %w", err, callerErr),
-		"%s\nif your key is in an agent, use: sudo --preserve-env=SSH_AUTH_SOCK etcdha", fail.Hint(callerErr))
+		"%s\nif your key is in an agent, use: %s", fail.Hint(callerErr), advice.Command("sudo --preserve-env=SSH_AUTH_SOCK etcdha"))
 }
 
 // printServiceProgram is a command that prints where the etcdha service has its binary, which need not be in the PATH of ssh. It reads
@@ -206,10 +207,10 @@ func (d Destination) loginError(status, lastOutput string) error {
 	}
 
 	return fail.WithHint(errors.New(cmp.Or(lastOutput, "the login session ended without an error message")),
-		"check that you can log in without a prompt; ssh says why if you cannot: ssh %s true\n"+
+		"check that you can log in without a prompt; ssh says why if you cannot: %s\n"+
 			"a host that was installed again has a new key: verify it, and remove the old one from known_hosts with ssh-keygen -R\n"+
 			"for another user or port, name the host as USER@%s:PORT (in recover and init, with --hosts)",
-		strings.Join(d.arguments(), " "), d.Host)
+		advice.Commandf("ssh %s true", strings.Join(d.arguments(), " ")), d.Host)
 }
 
 // A process is the ssh process that carries a connection. For this host, it is a shell instead.

@@ -53,6 +53,16 @@ func scripts(lines ...string) Request {
 	return r
 }
 
+func TestHintKeepsItsCommandsOnTheWayFromAnotherProcess(t *testing.T) {
+	const record = `{"level":"ERROR","error":"no","hint":"run: etcdha init","commands":["etcdha init"]}`
+
+	_, err := connect(t)[0].Run(t.Context(), scripts("echo '"+record+"' >&2; exit 1"), nil)
+
+	hint := fail.Hint(NewFailure(err).Err())
+	expect.Equal(t, "text", hint.Text, "run: etcdha init")
+	expect.Equal(t, "commands", fmt.Sprint(hint.Commands), "[etcdha init]")
+}
+
 func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "http://of.the.user:2379")
 	c := connect(t)[0]
@@ -63,7 +73,7 @@ func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 	expect.Equal(t, "output", printed, "a 'b' $c\none\n-rw-------\n")
 	expect.ErrorIs(t, err, fail.ErrUnsafe)
 	expect.Equal(t, "error", fmt.Sprint(err), "no")
-	if _, statErr := os.Stat(filepath.Dir(fail.Hint(err))); !errors.Is(statErr, fs.ErrNotExist) {
+	if _, statErr := os.Stat(filepath.Dir(fail.Hint(err).Text)); !errors.Is(statErr, fs.ErrNotExist) {
 		t.Errorf("the key %s is still there", fail.Hint(err))
 	}
 	r = scripts("sleep 1000")

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/tied"
 )
@@ -91,7 +92,8 @@ func (c *Cluster) Killed() error {
 			isRunning = isRunning || !m.process.exited()
 			if m.process.wasKilled() {
 				return fail.WithHint(&hostError{fmt.Errorf("the temporary etcd %s was killed (%s)", m.Name, m.process.cmd.ProcessState)},
-					"this says nothing about the backup. The host may have run out of memory: journalctl -k | grep -i oom")
+					"this says nothing about the backup. The host may have run out of memory: %s",
+					advice.Command("journalctl -k | grep -i oom"))
 			}
 		}
 

@@ -9,6 +9,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -39,18 +40,19 @@ var (
 		"All hosts share that configuration, and the other hosts cannot use the address")
 )
 
-// Hints for [ErrKubeadmStacked] and [ErrKubeadmExternal]. kubeadm's configuration says whether etcd is stacked or
-// external, and all hosts share that configuration. Changing the server list of a single apiserver therefore leaves that
-// setting alone.
-const (
-	stackedHint = "etcdha apiserver rewire --topology external  # after each kubeadm upgrade on this host, run this again. " +
-		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology external"
-	externalHint = "etcdha apiserver rewire --topology stacked  # after each kubeadm upgrade on this host, run this again. " +
-		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology stacked"
-)
+// topologyHint returns the hint for [ErrKubeadmStacked] or [ErrKubeadmExternal]. kubeadm's configuration says whether etcd is
+// stacked or external, and all hosts share that configuration. Changing the server list of a single apiserver therefore leaves
+// that setting alone.
+func topologyHint(wanted string) advice.Hint {
+	return advice.Hintf("%s  # after each kubeadm upgrade on this host, run this again. Or change kubeadm's configuration for all hosts: %s",
+		advice.Command("etcdha apiserver rewire --topology "+wanted), advice.Command("etcdha apiserver kubeadm --topology "+wanted))
+}
 
 // loopbackHint is the hint for [ErrKubeadmLoopback].
-const loopbackHint = "kubectl -n kube-system edit configmap kubeadm-config: make sure that etcd.external.endpoints lists all members"
+var loopbackHint = advice.Hintf("%s: make sure that etcd.external.endpoints lists all members", EditKubeadmConfig)
+
+// EditKubeadmConfig opens kubeadm's configuration in an editor.
+const EditKubeadmConfig advice.Command = "kubectl -n kube-system edit configmap kubeadm-config"
 
 // ConfigMap is kubeadm's configuration in the cluster.
 type ConfigMap struct {
@@ -73,7 +75,7 @@ func (c *KubeClient) KubeadmConfig(ctx context.Context) (*ConfigMap, error) {
 		return nil, fmt.Errorf("%s: %w", kubeadmConfig, err)
 	}
 	if config.Etcd.External == nil {
-		return nil, fail.WithHint(ErrKubeadmStacked, "%s", stackedHint)
+		return nil, fail.WithHint(ErrKubeadmStacked, "%s", topologyHint("external"))
 	}
 
 	m := &ConfigMap{object: object}
@@ -94,7 +96,7 @@ func (c *KubeClient) CheckKubeadmStacked(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	return fail.WithHint(ErrKubeadmExternal, "%s", externalHint)
+	return fail.WithHint(ErrKubeadmExternal, "%s", topologyHint("stacked"))
 }
 
 // maxUpdateAttempts limits the attempts to update the ConfigMap when they conflict with concurrent changes.

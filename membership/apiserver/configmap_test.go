@@ -82,7 +82,7 @@ func TestCheckKubeadmStacked(t *testing.T) {
 		err := client.CheckKubeadmStacked(t.Context())
 		expect.ErrorIs(t, err, want)
 		const hint = "etcdha apiserver rewire --topology stacked  # after"
-		if want != nil && !strings.HasPrefix(fail.Hint(err), hint) {
+		if want != nil && !strings.HasPrefix(fail.Hint(err).Text, hint) {
 			t.Errorf("got the hint %q, want the prefix %q", fail.Hint(err), hint)
 		}
 	}
@@ -133,7 +133,7 @@ func TestKubeadmConfigOfStackedEtcd(t *testing.T) {
 	changed, err := openKubernetes(t, k, "admin").UpdateKubeadmConfig(t.Context(), threeServers)
 	expect.Equal(t, "changed", changed, false)
 	expect.ErrorIs(t, err, ErrKubeadmStacked)
-	if want := "etcdha apiserver rewire --topology external  # after"; !strings.HasPrefix(fail.Hint(err), want) {
+	if want := "etcdha apiserver rewire --topology external  # after"; !strings.HasPrefix(fail.Hint(err).Text, want) {
 		t.Errorf("got the hint %q, want the prefix %q", fail.Hint(err), want)
 	}
 	expect.Equal(t, "configuration", k.config(), stacked)

@@ -113,7 +113,7 @@ func withoutKind(err error) error {
 	}
 
 	stripped := errors.New(err.Error())
-	if hint := fail.Hint(err); hint != "" {
+	if hint := fail.Hint(err); !hint.IsZero() {
 		return fail.WithHint(stripped, "%s", hint)
 	}
 	return stripped

@@ -139,7 +139,7 @@ func TestInvalidListenAddresses(t *testing.T) {
 	n.files[name] = &fstest.MapFile{
 		Data: []byte(strings.ReplaceAll(string(n.files[name].Data), "    - --tls-cert-file=/etc/kubernetes/pki/apiserver.crt\n", "")),
 	}
-	if _, err := n.follower.Listen("127.0.0.1:0"); !errors.Is(err, errNoCertificate) || !strings.Contains(fail.Hint(err), "unix://") {
+	if _, err := n.follower.Listen("127.0.0.1:0"); !errors.Is(err, errNoCertificate) || !strings.Contains(fail.Hint(err).Text, "unix://") {
 		t.Errorf("without a certificate: %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -142,7 +142,7 @@ func (t *problemLog) record(err error) {
 	case stage == t.stage:
 	case stage != "":
 		log := t.log
-		if hint := fail.Hint(err); hint != "" {
+		if hint := fail.Hint(err); !hint.IsZero() {
 			log = log.With("hint", hint)
 		}
 		log.Warn("cannot follow", "why", err)

@@ -80,7 +80,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 		t.Error(err)
 	}
 	for _, part := range parts {
-		if err == nil || !strings.Contains(err.Error()+" (hint: "+fail.Hint(err)+")", part) {
+		if err == nil || !strings.Contains(err.Error()+" (hint: "+fail.Hint(err).Text+")", part) {
 			t.Errorf("%v (hint: %s); want %s", err, fail.Hint(err), part)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -196,7 +197,7 @@ func (r *EtcdRegistry) write(ctx context.Context, ops ...clientv3.Op) error {
 func (r *EtcdRegistry) do(ctx context.Context, request func(context.Context, clientv3.KV) error) error {
 	return r.endpoints.Try(ctx, func(endpoint string) error {
 		err := r.tryEndpoint(ctx, endpoint, request)
-		if errors.Is(err, ErrAlarmed) || fail.Hint(err) == registryRoleHint {
+		if errors.Is(err, ErrAlarmed) || errors.Is(err, errNoPermission) {
 			return etcdclient.FinalError{Err: err}
 		}
 		return err
@@ -254,17 +255,18 @@ func (r *EtcdRegistry) pinCluster(endpoint string, list *pb.MemberListResponse) 
 	return nil
 }
 
-// registryRoleHint is the hint for a user who lacks permissions in etcd.
-const registryRoleHint = `the etcd user must be allowed to write keys under etcdha/ and to read the apiserver addresses: ` +
-	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. ` +
-	`Also grant read on /registry/services/endpoints/default/kubernetes and /registry/masterleases/ --prefix`
+// errNoPermission means that the user lacks permissions in etcd.
+var errNoPermission = fail.WithHint(errors.New("the user lacks permission"),
+	"the etcd user must be allowed to write keys under etcdha/ and to read the apiserver addresses: %s. "+
+		"Also grant read on /registry/services/endpoints/default/kubernetes and /registry/masterleases/ --prefix",
+	advice.Command("etcdctl role grant-permission ROLE readwrite etcdha/ --prefix"))
 
 func explain(endpoint string, err error) error {
 	switch rpcErr := rpctypes.Error(err); {
 	case errors.Is(rpcErr, rpctypes.ErrNoSpace), errors.Is(rpcErr, rpctypes.ErrCorrupt):
 		return fmt.Errorf("%s: %w", endpoint, ErrAlarmed)
 	case errors.Is(rpcErr, rpctypes.ErrPermissionDenied):
-		return fail.WithHint(fmt.Errorf("%s: the user lacks permission", endpoint), "%s", registryRoleHint)
+		return fmt.Errorf("%s: %w", endpoint, errNoPermission)
 	}
 	return etcdclient.Explain(endpoint, err)
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -140,7 +141,7 @@ func (a answers) checkNotEmpty(present []string) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the etcd at %s is empty: it has no Kubernetes objects", a.all[i].server),
-		"restore the data there first: docs/restore.md\nif you do want an empty cluster, run etcdha apiserver rewire with --offline")
+		"restore the data there first: docs/restore.md\nif you do want an empty cluster, run %s with --offline", rewireCommand)
 }
 
 // askAll queries all distinct servers concurrently. It sets isBehind for each server whose revision is lower than a
@@ -205,7 +206,7 @@ func checkSameHistory(all []answer) error {
 	return fail.WithHint(fail.Unsafef("the servers have different data: %s", strings.Join(details, ", ")),
 		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop that etcd. "+
 			"If you do want the apiservers to use an etcd with different data, "+
-			"stop all apiservers, then run etcdha apiserver rewire with --offline for each apiserver")
+			"stop all apiservers, then run %s with --offline for each apiserver", rewireCommand)
 }
 
 // checkOthers refuses to restart the local apiserver if it is the only ready apiserver among several. It also refuses
@@ -286,3 +287,6 @@ func (c *rewrite) checkProcessVisible(ctx context.Context, ready bool) error {
 		"Without seeing the process, etcdha could not confirm a restart", c.Own, c.file.Path),
 		"in a container, etcdha needs access to the host's processes (hostPID)")
 }
+
+// rewireCommand is what hints advise when the user must choose the flags.
+const rewireCommand advice.Command = "etcdha apiserver rewire"

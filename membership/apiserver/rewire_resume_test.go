@@ -76,7 +76,7 @@ func TestResumeKeepsListIfOldServersAreDead(t *testing.T) {
 			s.Restart = func(context.Context) error { restarts++; return nil }
 			err := s.Resume(t.Context(), n.file())
 			expect.Contains(t, err, "none of the old etcd servers is responding: https://10.0.0.1:2379: connection refused")
-			if fail.Hint(err) == "" {
+			if fail.Hint(err).IsZero() {
 				t.Errorf("got no hint with the error %v, want one", err)
 			}
 			n.wantFile(c.list)

@@ -185,7 +185,7 @@ func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 	}
 	if !slices.ContainsFunc(answers, func(a answer) bool { return checkAnswer(a) == nil }) {
 		err := fail.WithHint(fmt.Errorf("none of the old etcd servers is responding: %w", checkAnswer(answers[0])),
-			"%s was not changed. Run etcdha apiserver rewire with etcd servers that are responding", c.path)
+			"%s was not changed. Run %s with etcd servers that are responding", c.path, rewireCommand)
 		return errors.Join(err, c.cleanUp())
 	}
 

@@ -90,7 +90,7 @@ func TestChangedWithoutRestart(t *testing.T) {
 		expect.ErrorIs(t, err, ErrOldList)
 		expect.Equal(t, "error", fmt.Sprint(err),
 			unit+" already lists these servers, but process 4712 is still running with a different --etcd-servers list")
-		if want := "systemctl restart kube-apiserver.service"; !strings.HasSuffix(fail.Hint(err), want) {
+		if want := "systemctl restart kube-apiserver.service"; !strings.HasSuffix(fail.Hint(err).Text, want) {
 			t.Errorf("got the hint %q, want the suffix %q", fail.Hint(err), want)
 		}
 	}

@@ -137,7 +137,7 @@ func TestChoose(t *testing.T) {
 					t.Errorf("got the servers %q, want nil", got.Servers)
 				}
 				if stays := strings.Contains(c.refused, "this host, is w") || strings.HasPrefix(c.refused,
-					"no etcd member"); stays && !strings.Contains(fail.Hint(err), "--topology external") {
+					"no etcd member"); stays && !strings.Contains(fail.Hint(err).Text, "--topology external") {
 					t.Errorf("hint: %s", fail.Hint(err))
 				}
 				return

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -30,7 +31,7 @@ type Options struct {
 
 	Who  string // the operator who changes the members
 	Now  func() time.Time
-	Tell func(line string) // shows a message to the user
+	Tell func(line advice.Hint) // shows a message to the user
 }
 
 // Apiservers are the kube-apiservers that use the members of an etcd. They implement [membership.Apiservers].
@@ -97,7 +98,7 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 
 	a.hasWarnedNoneFound = true
 	if kept, err := a.Registry.Kubernetes(ctx); err == nil && kept {
-		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver was found: continuing without waiting for apiservers")
+		a.Tell(advice.Prose("this etcd stores Kubernetes objects, but no kube-apiserver was found: continuing without waiting for apiservers"))
 	}
 	return nil, nil
 }
@@ -211,6 +212,6 @@ func (a *Apiservers) Forget(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		a.Tell(fmt.Sprintf("cannot delete the --etcd-servers reports of %s from etcd: %v", strings.Join(a.Excused, ", "), err))
+		a.Tell(advice.Hintf("cannot delete the --etcd-servers reports of %s from etcd: %v", strings.Join(a.Excused, ", "), err))
 	}
 }

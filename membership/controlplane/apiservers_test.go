@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
@@ -88,7 +89,7 @@ func newApiservers(r *registry, excused ...string) (*controlplane.Apiservers, *[
 	var told []string
 	return controlplane.NewApiservers(controlplane.Options{
 		Registry: r, Excused: excused, Who: "alice", Now: func() time.Time { return began },
-		Tell: func(line string) { told = append(told, line) },
+		Tell: func(line advice.Hint) { told = append(told, line.Text) },
 	}), &told
 }
 
@@ -120,7 +121,7 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 		!slices.Equal(used.Members, []string{"m3"}) {
 		t.Errorf("%+v", used)
 	}
-	want := []string{
+	want := []advice.Command{
 		"etcdha apiserver rewire --from-members  # on cp-2",
 		"etcdha apiserver rewire --from-members  # on cp-4, whose agent has not reported since 2026-02-28T12:00:00Z",
 		"etcdha apiserver rewire --topology external  # on cp-5; or, if that apiserver is being removed too, " +
@@ -168,7 +169,8 @@ func TestExcusedHosts(t *testing.T) {
 	r := &registry{}
 	_ = r.Report(t.Context(), on("cp-1", true, 3))
 	mistyped, _ := newApiservers(r, "cp-11")
-	if err := mistyped.CheckExcused(t.Context()); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "the known kube-apiservers are cp-1" {
+	err := mistyped.CheckExcused(t.Context())
+	if !errors.Is(err, fail.ErrUsage) || fail.Hint(err).Text != "the known kube-apiservers are cp-1" {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
 	}
 	a, _ := newApiservers(r, "cp-1")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -83,6 +84,7 @@ func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.
 		Severity: membership.Warning, Code: finding.ApiserversUseFew,
 		Text: fmt.Sprintf("the running kube-apiservers use only %s: without %[1]s, the API stops although etcd has quorum",
 			strings.Join(names, " and ")),
-		Remedy: "start the other apiservers, or run on the host of each one: etcdha apiserver rewire --topology external",
+		Remedy: advice.Hintf("start the other apiservers, or run on the host of each one: %s",
+			advice.Command("etcdha apiserver rewire --topology external")),
 	}}
 }

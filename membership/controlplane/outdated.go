@@ -2,10 +2,10 @@ package controlplane
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -18,7 +18,7 @@ import (
 func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation, hasNewAddress bool) {
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil && hasNewAddress {
-		a.Tell("The kube-apiservers' server lists were not checked: " + err.Error())
+		a.Tell(advice.Hintf("The kube-apiservers' server lists were not checked: %v", err))
 	}
 
 	for _, e := range endpoints {
@@ -35,8 +35,8 @@ func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation
 		}
 
 		if fault != "" {
-			a.Tell(fmt.Sprintf("The kube-apiserver of %s %s:", e.Label(), fault))
-			a.Tell("  " + a.rewireCommand(&e, endpoints, nil))
+			a.Tell(advice.Hintf("The kube-apiserver of %s %s:", e.Label(), fault))
+			a.Tell(advice.Hintf("  %s", a.rewireCommand(&e, endpoints, nil)))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -161,7 +162,8 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 
 	return fail.WithHint(fail.Unsafef("the agent on this host (etcdha apiserver follow) would change the server list back to %s",
 		strings.Join(kept.Servers, ",")),
-		"stop the agent first: systemctl stop etcdha-follow, or move the agent's static pod manifest out of the manifests directory")
+		"stop the agent first: %s, or move the agent's static pod manifest out of the manifests directory",
+		advice.Command("systemctl stop etcdha-follow"))
 }
 
 // ErrAwaited means that the apiserver's report could not be written, and a member removal is waiting for it.

@@ -115,34 +115,35 @@ func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) boo
 
 // rewireCommand returns the command that updates the server list of an apiserver, or "" if an agent does the update. A
 // shell comment names the host to run it on, so that the user can copy the whole line.
-func (a *Apiservers) rewireCommand(e *apiserver.Endpoint, all []apiserver.Endpoint, marks []apiserver.Withdrawal) string {
+func (a *Apiservers) rewireCommand(e *apiserver.Endpoint, all []apiserver.Endpoint, marks []apiserver.Withdrawal) advice.Command {
 	r := e.Report
 	if r == nil {
-		return "etcdha apiserver rewire --from-members  # on " + e.Label()
+		return advice.Command("etcdha apiserver rewire --from-members  # on " + e.Label())
 	}
 
-	rewire := "etcdha apiserver rewire"
+	var file string
 	isOtherOnSameHost := func(o apiserver.Endpoint) bool {
 		return o.Report != nil && o.Report.Host == r.Host && o.Report.File != r.File
 	}
 	if r.File != "" && slices.ContainsFunc(all, isOtherOnSameHost) {
-		rewire += " --file " + text.Quote(r.File) // the host has several apiservers
+		file = " --file " + text.Quote(r.File) // the host has several apiservers
 	}
 
 	stacked := r.Topology == apiserver.Stacked &&
 		slices.ContainsFunc(marks, func(w apiserver.Withdrawal) bool { return slices.Contains(r.Members, w.ID) })
 	switch {
 	case stacked:
-		return fmt.Sprintf(
-			"%s --topology external  # on %s; or, if that apiserver is being removed too, repeat this command with --unconfirmed %s",
-			rewire, e.Label(), text.Quote(r.Host))
+		return advice.Commandf(
+			"etcdha apiserver rewire%s --topology external  # on %s; "+
+				"or, if that apiserver is being removed too, repeat this command with --unconfirmed %s",
+			file, e.Label(), text.Quote(r.Host))
 	case r.Followed(a.Now()):
 		return ""
 	case r.Agent:
-		return fmt.Sprintf("%s --from-members  # on %s, whose agent has not reported since %s",
-			rewire, e.Label(), r.At.UTC().Format(time.RFC3339))
+		return advice.Commandf("etcdha apiserver rewire%s --from-members  # on %s, whose agent has not reported since %s",
+			file, e.Label(), r.At.UTC().Format(time.RFC3339))
 	}
-	return fmt.Sprintf("%s --from-members  # on %s", rewire, e.Label())
+	return advice.Commandf("etcdha apiserver rewire%s --from-members  # on %s", file, e.Label())
 }
 
 // FindWithdrawn returns a finding for each member that is marked for removal. The command that set the mark is either
@@ -174,12 +175,12 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 	return found
 }
 
-func withdrawnRemedy(o *membership.Observation, m *membership.Member) string {
-	resume := "resume it: " + advice.ByHand.Remove(m.Label())
-	if obstacle := o.Obstacle(membership.Remove(m.ID.String())); obstacle != "" {
-		resume = obstacle + "\nthen " + resume
+func withdrawnRemedy(o *membership.Observation, m *membership.Member) advice.Hint {
+	resume := advice.Hintf("resume it: %s", advice.ByHand.Remove(m.Label()))
+	if obstacle := o.Obstacle(membership.Remove(m.ID.String())); !obstacle.IsZero() {
+		resume = advice.Hintf("%s\nthen %s", obstacle, resume)
 	}
 
-	return "if that removal has stopped, " + resume + "; to keep the member, " +
-		"clear the mark: run the same command, and interrupt it while it waits for the kube-apiservers"
+	return advice.Hintf("if that removal has stopped, %s; to keep the member, "+
+		"clear the mark: run the same command, and interrupt it while it waits for the kube-apiservers", resume)
 }

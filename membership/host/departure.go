@@ -30,7 +30,7 @@ func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.F
 }
 
 // cleanUp returns the advice for this host after its member was removed.
-func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
+func cleanUp(s *etcdflags.Setup, o *membership.Observation) advice.Hint {
 	line := cleanUpCommand(s, o)
 	switch {
 	case s.Installer != nil:
@@ -38,17 +38,17 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	// If only one member is left, someone may have started it with etcd's --force-new-cluster, which removes all other
 	// members. So advise adding this host's member again.
 	case len(o.Listed()) == 1:
-		return "to add it again, " + installer.Recover
+		return advice.Hintf("to add it again, %s", installer.Recover)
 	case o.Layout() == advice.ByHand || line == "":
-		return "to stop its etcd for good, run on this host: " + installer.Stop
+		return advice.Hintf("to stop its etcd for good, run on this host: %s", installer.Stop)
 	}
-	return "to clean it up, run on a host of the cluster: " + line
+	return advice.Hintf("to clean it up, run on a host of the cluster: %s", line)
 }
 
 // cleanUpCommand returns the command that cleans up this host after its member was removed; see
 // [advice.RemovedHost.CleanUp]. The command names this host by one of the source IP addresses that the host uses to reach
 // the remaining members.
-func cleanUpCommand(s *etcdflags.Setup, o *membership.Observation) string {
+func cleanUpCommand(s *etcdflags.Setup, o *membership.Observation) advice.Command {
 	f := FindAPIServer()
 	_, err := fs.Stat(Root, KubeletKubeconfig[1:])
 	removed := advice.RemovedHost{Host: advice.Host{HasKubelet: err == nil, HasEtcdUnit: s.Unit != nil, UsesOwnEtcd: f != nil && IsStacked(f)}}

@@ -3,6 +3,7 @@ package host
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -28,14 +29,13 @@ func (p *Program) CheckStart() error {
 		return nil
 	}
 
-	anyway := "systemctl enable --now " + p.Name
+	anyway := advice.Command("etcdha host stop etcd && systemctl enable --now " + p.Name)
 	if pod, ok := p.manager.(*staticPod); ok {
-		anyway = "mv " + pod.aside + " " + pod.inPlace
+		anyway = advice.Commandf("etcdha host stop etcd && mv %s %s", pod.aside, pod.inPlace)
 	}
 	return fail.WithHint(fail.Unsafef("%s has no data, so %s would bootstrap an empty cluster", dir, p.Name),
-		"if etcd still runs, first save its data: etcdha snapshot save --emergency FILE\n"+
-			"if the other members still serve: etcdha member join\n%s\n"+
-			"to begin a new, empty cluster: etcdha host stop etcd && %s",
+		"if etcd still runs, first save its data: %s\nif the other members still serve: %s\n%s\nto begin a new, empty cluster: %s",
+		advice.Command("etcdha snapshot save --emergency FILE"), advice.Command("etcdha member join"),
 		installer.EmptiedHint(installer.Recover), anyway)
 }
 

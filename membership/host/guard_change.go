@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/text"
@@ -37,8 +38,8 @@ type Guard struct {
 	Now        func() time.Time
 
 	ShowDiff func(name string, before, after []byte)
-	Warn     func(warning string)
-	Advise   func(advice string)
+	Warn     func(advice.Hint)
+	Advise   func(advice.Hint)
 
 	member   *membership.Member // the member on this host
 	path     string             // the file to change, or "" if it needs no change
@@ -67,10 +68,10 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	if g.member == nil {
 		return fail.WithHint(fail.Unsafef(
 			"cannot identify the etcd defined in %s. Either it is not running as a member of this cluster, or its files cannot be read",
-			g.Setup.Path), "to see which members are running, run as root: etcdha member status")
+			g.Setup.Path), "to see which members are running, run as root: %s", memberStatus)
 	}
 	if health := o.Health(g.member); health != membership.Healthy {
-		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
+		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "%s", memberStatus)
 	}
 
 	if err := g.planChanges(ctx, report); err != nil || !g.Restarts() {
@@ -79,7 +80,7 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 
 	warning, err := membership.CheckRestart(o, g.member.ID)
 	if warning != "" {
-		g.Warn(warning)
+		g.Warn(advice.Prose(warning))
 	}
 	if err != nil {
 		return err
@@ -87,7 +88,8 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 
 	if f := FindAPIServer(); f != nil && IsStacked(f) && APIServerReady(ctx, f) == nil {
 		g.stacked = f
-		g.Warn("kube-apiserver on this host uses only this etcd, so it will restart too, and be unavailable for about half a minute")
+		g.Warn(advice.Prose("kube-apiserver on this host uses only this etcd, " +
+			"so it will restart too, and be unavailable for about half a minute"))
 	}
 	return nil
 }
@@ -119,7 +121,7 @@ func (g *Guard) planChanges(ctx context.Context, report Stages) error {
 
 	g.ShowDiff(path, g.old, g.new)
 	if i := etcdflags.OfHost("/").Installer; i != nil {
-		g.Warn("each run of " + i.Name + " overwrites this file, so run etcdha member guard again afterwards")
+		g.Warn(advice.Hintf("each run of %s overwrites this file, so run %s again afterwards", i.Name, advice.Command("etcdha member guard")))
 	}
 	return nil
 }
@@ -136,8 +138,8 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 	}
 	if client == nil {
 		if g.path != "" {
-			g.Advise("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo the change below. " +
-				"To prevent that, pass --kubeconfig FILE, so that etcdha can also update kubeadm's configuration")
+			g.Advise(advice.Prose("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo the change below. " +
+				"To prevent that, pass --kubeconfig FILE, so that etcdha can also update kubeadm's configuration"))
 		}
 		return nil
 	}
@@ -154,7 +156,7 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 		switch {
 		case err == nil, errors.Is(err, apiserver.ErrNoKubeadm):
 			return nil
-		case ctx.Err() != nil, fail.Hint(err) != "", g.Now().Sub(began) >= apiRestartTimeout: // an error with a hint needs user action
+		case ctx.Err() != nil, !fail.Hint(err).IsZero(), g.Now().Sub(began) >= apiRestartTimeout: // an error with a hint needs user action
 			return err
 		}
 
@@ -228,9 +230,9 @@ func (g *Guard) restart(ctx context.Context, control *Control, options membershi
 	err := membership.Restart(ctx, options)
 	switch {
 	case ctx.Err() != nil:
-		g.Advise("check whether etcd on " + g.member.Label() + " has become healthy with its new manifest: etcdha member status")
+		g.Advise(advice.Hintf("check whether etcd on %s has become healthy with its new manifest: %s", g.member.Label(), memberStatus))
 	case errors.Is(err, membership.ErrTakenBack):
-		return fail.WithHint(err, "to see why etcd did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
+		return fail.WithHint(err, "to see why etcd did not start: %s", advice.Command("tail /var/log/pods/kube-system_etcd-*/etcd/*.log"))
 	case err == nil && g.stacked != nil:
 		return control.AwaitAPIServer(ctx, g.stacked)
 	}
@@ -249,3 +251,5 @@ func (g *Guard) write(before, after []byte) error {
 	}
 	return WriteFile(g.path, string(after))
 }
+
+const memberStatus advice.Command = "etcdha member status"

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
@@ -43,7 +44,7 @@ func TestGuardShowsItsChangesInTheOrderOfItsSteps(t *testing.T) {
 		KubeClient: func() (*apiserver.KubeClient, error) { return apiserver.OpenKube(root + "/admin.conf") },
 		Now:        time.Now,
 		ShowDiff:   func(name string, _, _ []byte) { shown = append(shown, name) },
-		Warn:       func(string) {},
+		Warn:       func(advice.Hint) {},
 		member:     &membership.Member{Listed: membership.Listed{Name: "m1", PeerURLs: []string{"https://10.0.0.1:2380"}}},
 	}
 	expect.NoError(t, g.planChanges(t.Context(), nil))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -51,7 +52,7 @@ func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *Inst
 	}
 
 	if datadir.InUse(datadir.In(i.DataDir).DB) {
-		stop := strings.Join(i.Recovery.Stop, " && ")
+		stop := i.Commands().Stop()
 		return nil, fail.WithHint(fail.Unsafef("cannot restore while %s is running etcd", i.Name), "on every host: %s", stop)
 	}
 
@@ -121,7 +122,7 @@ func isForeignAddress(ctx context.Context, address string) bool {
 func snapshotOutside(file, dir string) (string, error) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return "", fail.WithHint(fail.Usagef("%s is not a file", file),
-			"to get a snapshot file from the store, run: etcdha snapshot get now %s --kubernetes", installer.SnapshotFile)
+			"to get a snapshot file from the store, run: %s", advice.Commandf("etcdha snapshot get now %s --kubernetes", installer.SnapshotFile))
 	}
 
 	path, err := filepath.Abs(file)

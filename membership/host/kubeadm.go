@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
+	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
 // GuardedByKubeadm edits kubeadm's ClusterConfiguration, from which "kubeadm upgrade" regenerates etcd's manifest. With
@@ -41,7 +42,7 @@ func SetByKubeadm(configuration, name, value string) (string, error) {
 	// Verify the edit: applying it a second time must change nothing.
 	if again, err := set(changed, new(yaml.Node)); again || err != nil {
 		return "", fail.WithHint(fail.Unsafef("etcdha cannot safely edit kubeadm's configuration in the cluster: edit it by hand"),
-			"kubectl -n kube-system edit configmap kubeadm-config: set %s to %s in etcd.local.extraArgs", name, value)
+			"%s: set %s to %s in etcd.local.extraArgs", apiserver.EditKubeadmConfig, name, value)
 	}
 	return changed, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -82,24 +83,25 @@ func unmanageable(setup *etcdflags.Setup, reason error) error {
 		return fail.WithHint(err, "set up, stop and start etcd with the tool that configures this host; %s", byHandPage)
 	}
 
-	hint := "to change a setting, edit it where it is defined, and run on one host at a time: systemctl restart " + setup.Name +
-		"\nto add, replace or remove a member, omit --ssh, and start or stop etcd yourself"
+	hint := advice.Hintf("to change a setting, edit it where it is defined, and run on one host at a time: %s\n"+
+		"to add, replace or remove a member, omit --ssh, and start or stop etcd yourself", advice.Command("systemctl restart "+setup.Name))
 	if !datadir.InUse(datadir.In(setup.DataDir()).DB) { // a restore would lose the newest writes of a member that is only stopped
-		hint = startHint(setup.Name) + "\n" + hint
+		hint = advice.Lines(startHint(setup.Name), hint)
 	}
 	return fail.WithHint(err, "%s\n%s", hint, restoreHint(setup.DataDir()))
 }
 
 const byHandPage = "see docs/hosts.md#where-etcdha-cannot-manage-etcd"
 
-func startHint(unit string) string {
-	return "if etcd is stopped and still has its data, start it on each host: systemctl start " + unit
+func startHint(unit string) advice.Hint {
+	return advice.Hintf("if etcd is stopped and still has its data, start it on each host: %s", advice.Command("systemctl start "+unit))
 }
 
 // restoreHint shows the restore by hand. dir is "" if the data directory is not known.
-func restoreHint(dir string) string {
-	return "to restore, stop etcd on every host, move its data away, and list the members in cluster.yaml, as in docs/restore.md\n" +
-		"  etcdha restore now --target cluster.yaml --data-dir " + text.Quote(cmp.Or(dir, "DIR")) + "\n" + byHandPage
+func restoreHint(dir string) advice.Hint {
+	restore := advice.Command("etcdha restore now --target cluster.yaml --data-dir " + text.Quote(cmp.Or(dir, "DIR")))
+	return advice.Hintf("to restore, stop etcd on every host, move its data away, and list the members in cluster.yaml, "+
+		"as in docs/restore.md\n  %s\n%s", restore, byHandPage)
 }
 
 // RecordUnit writes the name of the main etcd's unit to [etcdflags.UnitRecord], so that the unit is still found when etcd does not

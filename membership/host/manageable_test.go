@@ -45,6 +45,6 @@ func TestAReadOnlyPathMattersOnlyIfEtcdhaWritesThere(t *testing.T) {
 
 func TestTheFirstAdviceForAStoppedEtcdIsToStartIt(t *testing.T) {
 	setup, _ := hostWithUnits(t, map[string]string{"etcd3": "SCRIPT"})
-	first, _, _ := strings.Cut(fail.Hint(CheckManageable(setup)), "\n")
+	first, _, _ := strings.Cut(fail.Hint(CheckManageable(setup)).Text, "\n")
 	expect.Contains(t, first, "systemctl start etcd3")
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -36,8 +37,8 @@ func CheckHasUnit(ctx context.Context, member datadir.Owner) error {
 
 	return fail.WithHint(fail.Unsafef("etcd (process %d) has no systemd unit, so etcdha could not start it again", pid),
 		"the lines below restart it in a unit, with the same settings and data. Run them as root on that host, on one member at a time.\n"+
-			"First disable any script or supervisor that starts etcd. Afterwards, repeat the command.\n%s &&\n%s",
-		p.writeUnitScript(UnitFile, "/etc/etcd.service.env"), p.restartCommand())
+			"First disable any script or supervisor that starts etcd. Afterwards, repeat the command.\n%s",
+		advice.Commandf("%s &&\n%s", p.writeUnitScript(UnitFile, "/etc/etcd.service.env"), p.restartCommand()))
 }
 
 // An etcdProcess holds the properties of a running etcd that a systemd unit must reproduce.
@@ -128,8 +129,8 @@ func (p *etcdProcess) writeUnitScript(unitFile, environmentFile string) string {
 }
 
 // restartCommand returns a shell command that ends the process, and starts the unit in its place.
-func (p *etcdProcess) restartCommand() string {
-	return fmt.Sprintf("systemctl enable etcd && kill %d && timeout 60 tail --pid=%[1]d -f /dev/null && systemctl start etcd", p.PID)
+func (p *etcdProcess) restartCommand() advice.Command {
+	return advice.Commandf("systemctl enable etcd && kill %d && timeout 60 tail --pid=%[1]d -f /dev/null && systemctl start etcd", p.PID)
 }
 
 func (p *etcdProcess) commandLine() string {

@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -88,7 +89,8 @@ func CheckPorts(flags []string) error {
 				_ = listener.Close()
 			case errors.Is(err, unix.EADDRINUSE):
 				return fail.WithHint(fmt.Errorf("another program listens at %s", u.Host),
-					"stop the process that uses the port, and repeat the command. To find the process: ss -ltnp sport = :%s", u.Port())
+					"stop the process that uses the port, and repeat the command. To find the process: %s",
+					advice.Command("ss -ltnp sport = :"+u.Port()))
 			case errors.Is(err, unix.EADDRNOTAVAIL):
 				return fail.WithHint(fmt.Errorf("the host does not have the address %s, which is set in --%s", u.Hostname(), flag),
 					"assign that address to the host or correct the flag, and repeat the command")
@@ -114,7 +116,7 @@ func CheckAddresses(setup *etcdflags.Setup) error {
 			}
 			return fail.ReplaceHint(err, `if the address has changed for good, list all members with their present addresses in cluster.yaml:
   members: [{name: NAME, peerURLs: ["SCHEME://ADDRESS:2380"]}, ...]
-and run: etcdha recover --target cluster.yaml`)
+and run: %s`, advice.Command("etcdha recover --target cluster.yaml"))
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/cri"
@@ -129,11 +130,11 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 		return nil
 	}
 
-	hint := installer.Restart
+	removal := installer.Restart
 	for _, flag := range all {
 		if name, _, _ := strings.Cut(flag, "="); !accepts(next, flag) && accepts(running, flag) {
 			unknown = append(unknown, name)
-			hint += " --set " + name[2:] + "="
+			removal = advice.Commandf("%s --set %s=", removal, name[2:])
 		}
 	}
 
@@ -141,7 +142,7 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 		return ctx.Err()
 	}
 	return fail.WithHint(fail.Unsafef("the new etcd would refuse or ignore %s", strings.Join(unknown, ", ")),
-		"docs/external-etcd.md#upgrade has the settings that replace them. Set those, and remove these: %s", hint)
+		"docs/external-etcd.md#upgrade has the settings that replace them. Set those, and remove these: %s", removal)
 }
 
 // oldProgram returns the path at which the previous binary is kept after an upgrade.

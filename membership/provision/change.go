@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -24,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // A Change describes what a restart changes on one host. If it has no settings, certificates or upgrade, the member is
@@ -39,13 +41,23 @@ type Change struct {
 	IsFull   bool   // etcd refuses writes, so no apiserver can become ready
 	Wait     time.Duration
 
-	// Line and Flags together form the command that resumes the restart, in the format of [unfinished.Work]. Flags
-	// holds the options that define the change.
-	Line, Flags string
+	Resumption
 
 	// IsUneven means that the changed settings had different values on different members before the change. Reverting the
 	// change then takes a separate command for each member.
 	IsUneven bool
+}
+
+// A Resumption is the command that resumes a restart.
+type Resumption struct {
+	RunOn string         // the name of the host on which the user runs the command
+	Line  advice.Command // the command without Flags
+	Flags string         // the options that define the change, each after a space
+}
+
+// Advice returns the whole command and where to run it, in the format of [unfinished.Ways].
+func (r Resumption) Advice() advice.Hint {
+	return unfinished.RunOn(r.RunOn, r.Line+advice.Command(r.Flags))
 }
 
 // ChangePlan is the state of a change on one host.
@@ -194,13 +206,13 @@ func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 		n.New = make(map[string][]byte)
 		n.Member = c.Member
 		n.IsOpen = true
-		n.GiveUp = c.revertCommand(oldProgram(next.Program()))
+		n.Ways = unfinished.NewWays(c.Advice(), c.revertCommand(oldProgram(next.Program())))
 		n.Version, _ = queryVersion(ctx, programOf(c.process()))
 	}
 
 	// An upgrade moves the old binary, so the notice must name its new path.
 	if c.Upgrades && n.Notice != nil {
-		n.Notice.GiveUp = n.GiveUp
+		n.Notice.Ways = unfinished.NewWays(n.Notice.ToContinue(), n.ToGiveUp())
 	}
 
 	f := host.FindAPIServer()
@@ -208,7 +220,7 @@ func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 	isServingFromMember := isStacked && host.APIServerReady(ctx, f) == nil
 	n.NeedsReady = n.NeedsReady || c.renewsApiserver() || isServingFromMember
 
-	n.Continue = c.Line + c.Flags
+	n.Ways = unfinished.NewWays(c.Advice(), n.ToGiveUp())
 	n.At = l.Control.Now()
 	n.Change = c.id()
 	n.Etcd = c.process()

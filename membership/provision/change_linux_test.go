@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 const (
@@ -33,7 +34,7 @@ func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()
 		c, before := m1.change(setQuota), read(t, host.UnitFile)
-		c.Line, c.Flags = "run: restart", " --set new"
+		c.Resumption = provision.Resumption{RunOn: "m1", Line: "restart", Flags: " --set new"}
 
 		plan := do(m, provision.PlanChange, c)
 		expect.Equal(t, "files", plan.Files, []string{host.UnitFile})
@@ -48,7 +49,8 @@ func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
 
 		// The command is interrupted here, and repeated.
 		work := do(m, provision.Look, peerURL).Unfinished[0]
-		expect.Equal(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
+		expect.Equal(t, "to continue", work.ToContinue(), unfinished.RunOn("m1", "restart --set new"))
+		expect.Equal(t, "to give up", work.ToGiveUp(), unfinished.RunOn("m1", "restart --set quota-backend-bytes="))
 		restarted := m1.pid()
 		do(m, provision.ApplyChange, c)
 		expect.Equal(t, "has an apiserver", do(m, provision.ConfirmChange, c), false)
@@ -64,11 +66,12 @@ func TestNoticeOutlastsTheChangeOfItsHost(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()
 		c := m1.change(setQuota)
-		c.Line, c.Flags = "run: restart", " --set new"
+		c.Resumption = provision.Resumption{RunOn: "m1", Line: "restart", Flags: " --set new"}
 		expectLines := func() {
 			t.Helper()
 			work := do(m, provision.Look, peerURL).Unfinished[0]
-			expect.Equal(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
+			expect.Equal(t, "to continue", work.ToContinue(), unfinished.RunOn("m1", "restart --set new"))
+			expect.Equal(t, "to give up", work.ToGiveUp(), unfinished.RunOn("m1", "restart --set quota-backend-bytes="))
 		}
 
 		do(m, provision.PostNotice, provision.Notice{Change: c, IsDue: true})

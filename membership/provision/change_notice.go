@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
@@ -14,15 +15,15 @@ type Notice struct {
 	Since  time.Time
 	Stops  string
 
-	IsDue  bool   // the restart has yet to change this host
-	GiveUp string // the command that reverts the restart, for a host that the restart does not change
+	IsDue bool            // the restart has yet to change this host
+	Ways  unfinished.Ways // those of another host; a host that the restart does not change takes over GiveUp
 }
 
 // Posted is the state of a host that has stored a [Notice].
 type Posted struct {
-	GiveUp    string // the command that reverts the restart, according to this host
-	IsChanged bool   // the restart has begun to change this host, and has not undone that
-	IsOpen    bool   // the change on this host was neither confirmed nor undone
+	Ways      unfinished.Ways // the commands that continue and revert the restart, according to this host
+	IsChanged bool            // the restart has begun to change this host, and has not undone that
+	IsOpen    bool            // the change on this host was neither confirmed nor undone
 }
 
 // postNotice stores a notice. It keeps the rest of the host's record, which may hold the only copy of old files.
@@ -30,23 +31,25 @@ func (*Local) postNotice(_ context.Context, request Notice) (Posted, error) {
 	c := request.Change
 	own := c.readRecord()
 	isChanged := own.IsOpen || own.Change != "" && !request.IsDue
-	notice := &unfinished.RestartNotice{Member: c.Member, Since: request.Since, Stops: request.Stops, Continue: c.Line + c.Flags}
+	resume := c.Advice()
 
 	// Prefer a command that was recorded earlier, because the restart may since have overwritten the old values.
+	var giveUp advice.Hint
 	switch old := own.Notice; {
-	case old != nil && old.Member == notice.Member && old.Continue == notice.Continue:
-		notice.GiveUp = old.GiveUp
+	case old != nil && old.Member == c.Member && old.Continue == resume.Text:
+		giveUp = old.ToGiveUp()
 	case isChanged:
-		notice.GiveUp = own.GiveUp
+		giveUp = own.ToGiveUp()
 	case request.IsDue:
-		notice.GiveUp = c.revertCommand(etcdflags.OfHost("/").Program())
+		giveUp = c.revertCommand(etcdflags.OfHost("/").Program())
 	default:
-		notice.GiveUp = request.GiveUp
+		giveUp = request.Ways.ToGiveUp()
 	}
+	ways := unfinished.NewWays(resume, giveUp)
 
 	n := storedRecord()
-	n.Notice = notice
-	return Posted{GiveUp: notice.GiveUp, IsChanged: isChanged, IsOpen: own.IsOpen}, n.write()
+	n.Notice = &unfinished.RestartNotice{Member: c.Member, Since: request.Since, Stops: request.Stops, Ways: ways}
+	return Posted{Ways: ways, IsChanged: isChanged, IsOpen: own.IsOpen}, n.write()
 }
 
 // removeNotice deletes the notice, and keeps the rest of the host's record.

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -87,30 +87,28 @@ func (n changeRecord) write() error {
 	return writeFile(recordFile, data, 0o600)
 }
 
-// revertCommand returns the command that reverts the change, or "" if nothing needs reverting. Call it before the first edit.
-// oldBinary is the path at which this host will have the old etcd when the user runs the command.
-func (c Change) revertCommand(oldBinary string) string {
+// revertCommand returns the command that reverts the change and where to run it, or an empty hint if nothing needs reverting.
+// Call it before the first edit. oldBinary is the path at which this host will have the old etcd when the user runs the command.
+func (c Change) revertCommand(oldBinary string) advice.Hint {
 	setup := etcdflags.OfHost("/")
 	hostname, _ := os.Hostname()
+	revert := Resumption{RunOn: c.RunOn, Line: c.Line}
 	if c.IsUneven {
-		c.Line = "run on " + hostname + ": etcdha member restart"
+		revert = Resumption{RunOn: hostname, Line: advice.Command("etcdha member restart")}
 	}
 
 	switch {
 	case c.Image != "":
-		return c.Line + " --etcd " + text.Quote(setup.Image)
+		revert.Flags = " --etcd " + text.Quote(setup.Image)
 	case c.Upgrades:
-		// Replace the "run on HOST:" prefix of the command with this host, because only this host is known to have the old
-		// binary.
-		_, line, _ := strings.Cut(c.Line, ": ")
-		return "run on " + hostname + ": " + line + " --etcd " + text.Quote(oldBinary)
+		revert.RunOn = hostname // only this host is known to have the old binary
+		revert.Flags = " --etcd " + text.Quote(oldBinary)
 	case len(c.Settings) == 0:
-		return ""
+		return advice.Hint{}
+	default:
+		for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
+			revert.Flags += " --set " + text.Quote(name+"="+setup.Value(name))
+		}
 	}
-
-	line := c.Line
-	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-		line += " --set " + text.Quote(name+"="+setup.Value(name))
-	}
-	return line
+	return revert.Advice()
 }

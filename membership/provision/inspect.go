@@ -16,6 +16,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -100,6 +101,19 @@ type Etcd struct {
 	Refusal   *remote.Failure // why etcdha must not change the members of this etcd's cluster, or nil
 	Warning   string          // set if the next run of an installer can undo a membership change
 	Configure string          // how to change settings through the installer
+
+	WarningCommands   []advice.Command `json:"warningCommands,omitempty"`
+	ConfigureCommands []advice.Command `json:"configureCommands,omitempty"`
+}
+
+// WarningAdvice returns Warning with its commands.
+func (e *Etcd) WarningAdvice() advice.Hint {
+	return advice.Hint{Text: e.Warning, Commands: e.WarningCommands}
+}
+
+// ConfigureAdvice returns Configure with its commands.
+func (e *Etcd) ConfigureAdvice() advice.Hint {
+	return advice.Hint{Text: e.Configure, Commands: e.ConfigureCommands}
 }
 
 // inspect returns the state of this host. The argument is the peer URL of an existing member. This host's peer URLs are derived
@@ -157,7 +171,8 @@ func localEtcd() Etcd {
 	e.IsRunning = etcdflags.ProcessOf(e.Owner, func() *etcdflags.Setup { return setup }) != 0
 	e.Unmanageable = remote.NewFailure(host.CheckManageable(setup))
 	if setup.Installer != nil {
-		e.Warning, e.Configure = setup.Installer.Members, setup.Installer.Configure
+		e.Warning, e.WarningCommands = setup.Installer.Members.Text, setup.Installer.Members.Commands
+		e.Configure, e.ConfigureCommands = setup.Installer.Configure.Text, setup.Installer.Configure.Commands
 	}
 	return e
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 )
@@ -37,5 +38,5 @@ func CheckHostName(label, name string, others []string) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("%s has the host name %s, as another host has, so their daemons would count as one", label, name),
-		"give it a name of its own; run there: hostnamectl set-hostname NAME")
+		"give it a name of its own; run there: %s", advice.Command("hostnamectl set-hostname NAME"))
 }

@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -53,11 +54,16 @@ type SetupPlan struct {
 	// HasIdleEtcd means that the host has an empty etcd on localhost, like the etcd that a newly installed package starts.
 	HasIdleEtcd bool
 
-	Created   []string // directories and logs that the host lacks
-	Changed   []string // directories and logs that get another owner or mode
-	Replaced  []string // files that are set aside
-	NotAtBoot string   // why the host may not start etcd at boot, or ""
+	Created  []string // directories and logs that the host lacks
+	Changed  []string // directories and logs that get another owner or mode
+	Replaced []string // files that are set aside
+
+	NotAtBoot string           // why the host may not start etcd at boot, or ""
+	Commands  []advice.Command `json:"commands,omitempty"` // the commands in NotAtBoot
 }
+
+// Advice returns NotAtBoot with its commands.
+func (p SetupPlan) Advice() advice.Hint { return advice.Hint{Text: p.NotAtBoot, Commands: p.Commands} }
 
 // IsForCluster reports whether etcd advertises a non-loopback peer URL. A newly installed etcd package does not.
 func (e Etcd) IsForCluster() bool {
@@ -114,7 +120,8 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 	}
 	p.listStartChanges(setup)
 
-	p.NotAtBoot = whyNotAtBoot(ctx, setup, p.Files)
+	notAtBoot := whyNotAtBoot(ctx, setup, p.Files)
+	p.NotAtBoot, p.Commands = notAtBoot.Text, notAtBoot.Commands
 	return p, checkUnit(ctx, setup.Unit)
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
@@ -54,26 +55,27 @@ func whyUnmet(ctx context.Context, setting, unit string) string {
 	return ""
 }
 
-// whyNotAtBoot returns why this host may not start etcd at boot, or "". A unit without an Install section is accepted,
-// because etcdha links it to the boot target when it starts the member.
-func whyNotAtBoot(ctx context.Context, setup *etcdflags.Setup, written []Entry) string {
+// whyNotAtBoot returns why this host may not start etcd at boot, or an empty hint. A unit without an Install section is
+// accepted, because etcdha links it to the boot target when it starts the member.
+func whyNotAtBoot(ctx context.Context, setup *etcdflags.Setup, written []Entry) advice.Hint {
 	if setup.Unit == nil {
 		if host.IsEnabled(ctx, "kubelet") {
-			return ""
+			return advice.Hint{}
 		}
-		return "kubelet is not enabled; run there: systemctl enable kubelet"
+		return advice.Hintf("kubelet is not enabled; run there: %s", advice.Command("systemctl enable kubelet"))
 	}
 
 	for _, e := range written {
 		if isBelow(e.Path, "/run") || isBelow(e.Path, "/var/run") {
-			return "a reboot deletes " + e.Path
+			return advice.Hintf("a reboot deletes %s", e.Path)
 		}
 	}
 
 	starters := setup.Unit.Related("Install", "WantedBy", "RequiredBy", "UpheldBy")
 	isStatic := len(starters) == 0 && len(setup.Unit.Related("Install", "Alias", "Also")) == 0
 	if isStatic || slices.Contains(starters, host.BootTarget) || slices.Contains(starters, "default.target") {
-		return ""
+		return advice.Hint{}
 	}
-	return fmt.Sprintf("its unit lacks WantedBy=%s; afterwards, run there: systemctl add-wants %[1]s %s", host.BootTarget, setup.Name)
+	return advice.Hintf("its unit lacks WantedBy=%s; afterwards, run there: %s",
+		host.BootTarget, advice.Commandf("systemctl add-wants %s %s", host.BootTarget, setup.Name))
 }

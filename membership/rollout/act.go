@@ -216,7 +216,7 @@ func (r *Rollout) voters() (urls []string) {
 }
 
 // Finish completes the work on the hosts after the last membership step. It returns the tasks that are left for the user.
-func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (left []string, _ error) {
+func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (left []advice.Hint, _ error) {
 	r.seen = seen
 	// Record the members once more. The last membership step may have been taken by kubeadm or by an interrupted command,
 	// and so may not be recorded yet.
@@ -237,7 +237,7 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 		// Suggest "etcdha member guard" for the existing members now. That command restarts etcd, and the new node lets
 		// the cluster tolerate such a restart.
 		if hasNewNode && h.Etcd.NeedsGuard && r.arrivalAt(h) == nil {
-			r.leaveToUser("on %s: etcdha member guard", h)
+			r.leaveToUser("on %s: %s", h, memberGuard)
 		}
 	}
 
@@ -278,7 +278,7 @@ func (r *Rollout) guardArrival(ctx context.Context, a *arrival) error {
 	// example in a cluster of two voters.
 	if _, err := a.host.command(ctx, "etcdha", "member", "guard", "--yes"); err != nil {
 		r.Progress.Done(err.Error())
-		r.leaveToUser("on %s: etcdha member guard", a.host)
+		r.leaveToUser("on %s: %s", a.host, memberGuard)
 	}
 	return ctx.Err()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
@@ -95,7 +96,7 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 		err = fmt.Errorf("%s has no manifest or unit of kube-apiserver that etcdha can change", h)
 	}
 	if err != nil {
-		hint := strings.TrimSpace(fail.Hint(err) + "\nto leave that apiserver alone, add --unconfirmed " + text.Quote(name))
+		hint := advice.Lines(fail.Hint(err), advice.Hintf("to leave that apiserver alone, add --unconfirmed %s", text.Quote(name)))
 		return fail.ReplaceHint(fmt.Errorf("the apiserver on %s: %w", e.Label(), err), "%s", hint)
 	}
 
@@ -189,7 +190,7 @@ func (r *Rollout) rewire(ctx context.Context, includeStacked bool) error {
 		h.rewiredTo = voters
 		hasRestarted = result.Changed
 		if !h.isStackedNode() && len(result.Servers) < len(voters) {
-			r.leaveToUser("the apiserver on %s does not use every voter; to see why, run there: etcdha apiserver show", h)
+			r.leaveToUser("the apiserver on %s does not use every voter; to see why, run there: %s", h, advice.Command("etcdha apiserver show"))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -112,7 +113,7 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	case (h.clockOffset - r.model.host.clockOffset).Abs() > maxSkew:
 		return fail.WithHint(fmt.Errorf("the clocks of %s and %s differ by %s", h, r.model.host,
 			(h.clockOffset-r.model.host.clockOffset).Abs().Round(time.Second)),
-			"synchronize them, for example with: timedatectl set-ntp true")
+			"synchronize them, for example with: %s", advice.Command("timedatectl set-ntp true"))
 	case r.model.hasAutoTLS() && !r.Etcd.InsecureSkipVerify:
 		return fail.WithHint(fail.Usagef("with --auto-tls, %s would sign its own certificate, which nothing can verify", h),
 			"repeat the command with --insecure-skip-tls-verify")
@@ -170,7 +171,7 @@ func (a *arrival) planClone(ctx context.Context, w *Work) error {
 	other := addressOf(h.peerURLs())
 	if h.Etcd.Owner.Member != 0 && !slices.Contains(a.member.Replaces, h.Etcd.Owner) {
 		return fail.WithHint(fail.Unsafef("%s has the data of another etcd, which is set up for %s", h, other),
-			"if that host is a clone, or you no longer need its etcd, run there: etcdha host set-aside")
+			"if that host is a clone, or you no longer need its etcd, run there: %s", setAside)
 	}
 	// Refuse a static pod. As soon as etcdha corrected its manifest, kubelet would start etcd, before the member is added.
 	if h.Etcd.File == etcdflags.Manifest {

@@ -43,9 +43,10 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 		peer := networkURL(m.PeerURLs[0], address, "2380")
 		client := networkURL(m.ClientURLs[0], address, "2379")
 
-		var lines, settings []string
+		var lines []advice.Hint
+		var settings []string
 		if !hasPeers {
-			lines = append(lines, advice.Update(m.Name, peer))
+			lines = append(lines, advice.Update(m.Name, peer).Hint())
 			settings = append(settings, "listen-peer-urls="+peer, "initial-advertise-peer-urls="+peer, "initial-cluster="+m.Name+"="+peer)
 		}
 		if !hasClients {
@@ -57,8 +58,9 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 		if strings.HasPrefix(client, "https:") {
 			risk = "its certificates must be valid for " + address
 		}
+		lines = append(lines, installer.Set(m.Name, settings...).Hint())
 		return fail.WithHint(fail.Unsafef("%s has only an address of its own host, so %s could not reach it", m.Label(), h),
-			"give it a real address, and repeat the command; %s:\n%s", risk, strings.Join(append(lines, installer.Set(m.Name, settings...)), "\n"))
+			"give it a real address, and repeat the command; %s:\n%s", risk, advice.Lines(lines...))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -85,7 +86,7 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 	if plan.NotAtBoot == "" {
 		w.add(a.host, "start etcd at each boot")
 	} else {
-		w.warn(fmt.Sprintf("%s may not start etcd at boot: %s", a.host, plan.NotAtBoot))
+		w.advise(advice.Hintf("%s may not start etcd at boot: %s", a.host, plan.Advice()))
 	}
 
 	if a.IsSetUp && net.ParseIP(addressOf(r.model.PeerURLs)) == nil && net.ParseIP(a.Address()) != nil {

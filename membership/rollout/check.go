@@ -15,11 +15,17 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
+// Commands that several messages advise.
+const (
+	setAside    advice.Command = "etcdha host set-aside"
+	memberGuard advice.Command = "etcdha member guard"
+)
+
 // Work describes what a change will do on the hosts.
 type Work struct {
 	Steps    Steps // set only for a membership change, not for a restart
 	Lines    []Line
-	Warnings []string
+	Warnings []advice.Hint
 
 	// NeedsBackup is set if a restart upgrades the cluster beyond the point of no return. It is not set if the restart has to
 	// repair the cluster first, because nothing may delay that.
@@ -40,11 +46,11 @@ func (w *Work) add(host any, format string, args ...any) {
 	w.Lines = append(w.Lines, Line{fmt.Sprint(host), fmt.Sprintf(format, args...)})
 }
 
-func (w *Work) warn(warning string) {
-	if warning != "" && !slices.Contains(w.Warnings, warning) {
-		w.Warnings = append(w.Warnings, warning)
-	}
-}
+// warn adds a warning that advises no command.
+func (w *Work) warn(warning string) { w.advise(advice.Prose(warning)) }
+
+// advise adds a warning that may advise a command.
+func (w *Work) advise(warning advice.Hint) { w.Warnings = appendNew(w.Warnings, warning) }
 
 // Check logs in to all hosts that a plan affects, and returns the work to be done on them. It returns an error if a
 // host is unsuitable. It changes nothing.
@@ -66,7 +72,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	r.planService(w)
 	w.Steps = r.predictSteps(plan)
 	if len(seen.Alarms) > 0 {
-		w.warn("during an alarm, etcd cannot note the hosts: if the command is interrupted, run etcdha host set-aside on removed ones")
+		w.advise(advice.Hintf("during an alarm, etcd cannot note the hosts: if the command is interrupted, run %s on removed ones", setAside))
 	}
 	return w, nil
 }
@@ -134,7 +140,7 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 		if err := refusal.Err(); err != nil {
 			return fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, err))
 		}
-		w.warn(h.Etcd.Warning)
+		w.advise(h.Etcd.WarningAdvice())
 	}
 
 	return ctx.Err()

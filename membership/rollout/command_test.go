@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -31,7 +32,7 @@ type command struct {
 	running  sync.Mutex // the simulation takes one request of a host at a time
 
 	work    *Work
-	left    []string
+	left    []advice.Hint
 	earlier []membership.Finding
 
 	planned, printed stepList
@@ -101,7 +102,7 @@ func (c *command) options() Options {
 		Observe: func(ctx context.Context, endpoints []string) (*membership.Observation, error) {
 			return membership.Observe(ctx, connection, membership.ObserveOptions{Endpoints: endpoints, Now: c.Now, Sleep: c.Sleep})
 		},
-		Apiservers: controlplane.NewApiservers(controlplane.Options{Registry: keys, Now: c.Now, Tell: func(string) {}}),
+		Apiservers: controlplane.NewApiservers(controlplane.Options{Registry: keys, Now: c.Now, Tell: func(advice.Hint) {}}),
 		Wait:       time.Minute, Progress: &c.printed, Now: c.Now, Sleep: c.Sleep,
 	}
 }
@@ -192,7 +193,7 @@ type observer struct {
 
 func (o *observer) Observed(seen *membership.Observation, _ []membership.Planned) { o.seen = seen }
 func (o *observer) Doing(p membership.Planned)                                    { o.printed.Doing(describeStep(p)) }
-func (*observer) Waiting(membership.Step, string)                                 {}
+func (*observer) Waiting(membership.Step, advice.Hint)                            {}
 func (*observer) Done(membership.Planned, *membership.Observation)                {}
 
 func (c *command) restart(o Options, members []string, flags map[string][]string) (err error) {

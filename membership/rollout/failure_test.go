@@ -105,7 +105,7 @@ func TestACommandWaitsOnlyForALostApiserverThatKubernetesMayForget(t *testing.T)
 
 			expect.Equal(t, "the wait", waited, tc.waited)
 			expect.Equal(t, "refused", err != nil, tc.isRefused)
-			expect.Equal(t, "the hint names --unconfirmed", strings.Contains(fail.Hint(err), "--unconfirmed"), tc.isRefused)
+			expect.Equal(t, "the hint names --unconfirmed", strings.Contains(fail.Hint(err).Text, "--unconfirmed"), tc.isRefused)
 		})
 	}
 }

@@ -223,7 +223,7 @@ func (h *fakeHost) look() provision.Report {
 
 	if n := h.notice; n != nil {
 		r.Unfinished = []unfinished.Work{{
-			Code: finding.RestartUnfinished, Since: n.Since, Continue: n.Change.Line + n.Change.Flags,
+			Code: finding.RestartUnfinished, Since: n.Since, Continue: n.Change.Advice().Text,
 			StopsEtcd: h.note != nil && h.note.isOpen,
 		}}
 	}

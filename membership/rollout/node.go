@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -54,20 +55,21 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 			"to add one, see docs/control-plane-nodes.md")
 	case node.OmitsEncryption:
 		return fail.WithHint(fail.Unsafef("only the manifest on %s turns on encryption at rest, so %s could not read the Secrets", m.host, h),
-			"add encryption-provider-config and its volume to apiServer in: kubectl -n kube-system edit configmap kubeadm-config")
+			"add encryption-provider-config and its volume to apiServer in: %s", apiserver.EditKubeadmConfig)
 	case r.departureFrom(h) != nil:
 		return fail.WithHint(fail.Usagef("a node cannot be replaced on its own host in one step"), "remove %s first, and then add it", a.Name)
 	case h.IsNode, h.Etcd.File != "":
 		// The hint skips kubeadm's remove-etcd-member phase. If this host is a cloned machine, that phase would remove the
 		// member of the original machine.
 		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h),
-			"if it is no longer in use, run there: kubeadm reset --skip-phases=remove-etcd-member")
+			"if it is no longer in use, run there: %s", advice.Command("kubeadm reset --skip-phases=remove-etcd-member"))
 	case own == "", etcdversion.Older(own, wanted), etcdversion.Older(wanted, own):
 		return fail.WithHint(fmt.Errorf("%s does not have kubeadm %s", h, m.host.Kubeadm),
 			"install a container runtime, kubelet, kubeadm and kubectl there, in the versions of %s", m.host)
 	case kubeadmversion.LearnerPatch(own) != "":
 		return fail.WithHint(fail.Unsafef("kubeadm %s on %s cannot take over a member that was added for it", own, h),
-			"install kubeadm %s or a later patch there, or run kubeadm join --control-plane yourself", kubeadmversion.LearnerPatch(own))
+			"install kubeadm %s or a later patch there, or run %s yourself",
+			kubeadmversion.LearnerPatch(own), advice.Command("kubeadm join --control-plane"))
 	case net.ParseIP(a.Address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.Address(), "2380")}):
 		return fail.Usagef("kubeadm gives a member the peer URL https://ADDRESS:2380, not %s", strings.Join(a.PeerURLs, ","))
 	}
@@ -133,8 +135,8 @@ func (r *Rollout) revokeInvitation(ctx context.Context) {
 
 // withJoinHint adds a hint on how to diagnose and undo a failed kubeadm join. It returns nil if err is nil.
 func withJoinHint(a *arrival, err error) error {
-	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\nto take the node out, so that it can be added again: %s",
-		a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
+	return fail.WithHint(err, "to see the cause, run on %s: %s\nto take the node out, so that it can be added again: %s",
+		a.host, advice.Command("journalctl -u "+provision.JoinUnit), advice.Nodes.Remove(a.Address()))
 }
 
 // checkLeavingNode returns an error if the controlPlaneEndpoint depends on the leaving node.

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,10 +74,10 @@ func (r *Rollout) awaitNodes(ctx context.Context) error {
 func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	r.Progress.Doing(stageAwaitNode.of(a.Name))
 	_, err := provision.AwaitNode.On(ctx, a.host, r.Wait)
-	remedy := "fix the error on " + a.host.String()
+	remedy := advice.Hintf("fix the error on %s", a.host)
 	if err == nil && r.stopsNode() {
 		err = r.connectToAPI(ctx, a, true)
-		remedy = cmp.Or(fail.Hint(err), remedy)
+		remedy = fail.Hint(err).Or(remedy)
 	}
 	if err == nil {
 		return nil
@@ -175,7 +174,8 @@ func (r *Rollout) awaitAPI(ctx context.Context, limit time.Duration) (*machine, 
 		waited := r.Now().Sub(began)
 		if waited >= limit {
 			err := fail.Unsafef("%s:\n%v", problem, causes)
-			return nil, "", fail.WithHint(err, "repair one, and repeat the command; to start it, run there: etcdha host start apiserver")
+			return nil, "", fail.WithHint(err, "repair one, and repeat the command; to start it, run there: %s",
+				advice.Command("etcdha host start apiserver"))
 		}
 		r.Progress.Waiting(timer.Reason(problem, causes, waited))
 		if err := r.Sleep(ctx, probePause); err != nil {

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -60,8 +60,9 @@ func TestNodesThatDoNotServeAreRemovedByTheHint(t *testing.T) {
 	_, err := s.do("add m2 m3 --control-plane")
 	expect.Contains(t, err, "m2: connection refused")
 
-	_, line, _ := strings.Cut(fail.Hint(err), "to give it up, ")
-	s.must(line)
+	giveUp := fail.Hint(err).Commands
+	expect.Equal(t, "commands", len(giveUp), 1)
+	s.must("run: " + string(giveUp[0]))
 	s.isAt(start)
 }
 
@@ -114,7 +115,7 @@ func TestTheLastPodWithTheAddressOfTheAPIStays(t *testing.T) {
 	s := newSite(t, "m1 leader").stacked()
 	kubeVIP := []provision.OtherPod{{Name: "kube-vip", Path: "/etc/kubernetes/manifests/kube-vip.yaml"}}
 	s.host("m1").otherPods = kubeVIP
-	expect.Contains(t, strings.Join(s.must("add m2 --control-plane").work.Warnings, "\n"), "not copied from m1: the static pod kube-vip")
+	expect.Contains(t, advice.Lines(s.must("add m2 --control-plane").work.Warnings...), "not copied from m1: the static pod kube-vip")
 
 	before := s.state()
 	_, err := s.do("remove m1 --control-plane")

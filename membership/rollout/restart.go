@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
 )
 
 // This file defines a rolling restart, and the order of the checks before it. The checks and the run are in the files
@@ -24,7 +25,7 @@ type Request struct {
 	Binary   *os.File          // the new etcd binary, for systemd units
 	Image    string            // the new etcd image, for static pods
 
-	Line, Flags string // the command that resumes the restart; see [provision.Change]
+	provision.Resumption
 }
 
 // Restarts restarts members one at a time. Call [Restarts.Check] first, [Restarts.Run] after the user's approval, and
@@ -70,4 +71,6 @@ func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 }
 
 // Unfinished is like [Rollout.Unfinished], but for a restart.
-func (r *Restarts) Unfinished() []membership.Finding { return r.unfinishedFor(r.Line + r.Flags) }
+func (r *Restarts) Unfinished() []membership.Finding {
+	return r.unfinishedFor(r.Resumption.Advice().Text)
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -57,7 +58,8 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	}
 
 	if slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.host.IsNode }) {
-		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: kubeadm certs check-expiration")
+		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: %s",
+			advice.Command("kubeadm certs check-expiration"))
 	}
 	if len(r.apiservers) == 1 && r.hasTask(r.apiservers[0]) {
 		w.warn("the API is down while its only apiserver restarts")

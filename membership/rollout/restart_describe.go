@@ -37,7 +37,7 @@ func (r *Restarts) describeTask(t *hostTask, w *Work) string {
 	case r.upgrades():
 		return fmt.Sprintf("put etcd %s into %s, and restart it", r.version, cmp.Or(t.host.Etcd.Program, t.host.Etcd.File))
 	case len(t.Files) > 0:
-		w.warn(t.host.Etcd.Configure)
+		w.advise(t.host.Etcd.ConfigureAdvice())
 		return t.describeSettings() + ", and restart etcd"
 	}
 	return "restart etcd"

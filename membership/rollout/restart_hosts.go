@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -74,7 +73,7 @@ func (r *Restarts) namedMembers() ([]quorum.ID, error) {
 func (r *Restarts) checkRestartable(ctx context.Context, h *machine, m *membership.Member) error {
 	if h.Etcd.Unmanageable != nil {
 		return fail.ReplaceHint(fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, h.Etcd.Unmanageable.Err())), "%s",
-			cmp.Or(h.Etcd.Configure, fail.Hint(h.Etcd.Unmanageable.Err())))
+			h.Etcd.ConfigureAdvice().Or(fail.Hint(h.Etcd.Unmanageable.Err())))
 	}
 	if h.Etcd.Owner == r.owner(m.ID) {
 		return nil

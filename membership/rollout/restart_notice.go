@@ -14,7 +14,7 @@ import (
 func (r *Restarts) beginning() time.Time {
 	for _, h := range r.hosts {
 		for _, w := range h.Unfinished {
-			if w.Code == finding.RestartUnfinished && w.Continue == r.Line+r.Flags {
+			if w.Code == finding.RestartUnfinished && w.Continue == r.Resumption.Advice().Text {
 				return w.Since
 			}
 		}
@@ -32,8 +32,7 @@ func (r *Restarts) bystander() *machine {
 
 // withCommand returns c with the fields from which a host derives the commands that continue and revert the restart.
 func (r *Restarts) withCommand(c provision.Change) provision.Change {
-	c.Line = r.Line
-	c.Flags = r.Flags
+	c.Resumption = r.Resumption
 	for name := range r.Settings {
 		differs := func(t *hostTask) bool { return t.host.setting(name) != r.tasks[0].host.setting(name) }
 		c.IsUneven = c.IsUneven || slices.ContainsFunc(r.tasks, differs)
@@ -68,7 +67,7 @@ func (r *Restarts) postNotices(ctx context.Context) (err error) {
 	// has a command of its own.
 	notice.Change = r.withCommand(provision.Change{Member: h.Etcd.Owner})
 	if !notice.Change.IsUneven && r.Binary == nil {
-		notice.GiveUp = r.tasks[0].posted.GiveUp
+		notice.Ways = r.tasks[0].posted.Ways
 	}
 
 	// The restart does not depend on this notice, and the local host may be a container with a read-only file system.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -17,7 +18,7 @@ import (
 // Restarted is the result of [Restarts.Run].
 type Restarted struct {
 	Members []string                // the members that were restarted
-	Left    []string                // the tasks that are left for the user
+	Left    []advice.Hint           // the tasks that are left for the user
 	Seen    *membership.Observation // the state of the cluster after the last restart
 }
 
@@ -168,7 +169,8 @@ func (r *Restarts) undo(ctx context.Context, t *hostTask) error {
 	isUnresponsive := func(m *membership.Member) bool { return m.ID != t.member.ID && (observeErr != nil || m.Status == nil) }
 	if slices.ContainsFunc(r.seen.Listed(), isUnresponsive) {
 		if now, err := provision.PlanChange.On(ctx, t.host, t.change); err != nil || now.HasProcess {
-			return fail.WithHint(fail.Unsafef("the change stays, because another member does not answer"), "etcdha member status")
+			return fail.WithHint(fail.Unsafef("the change stays, because another member does not answer"),
+				"%s", advice.Command("etcdha member status"))
 		}
 	}
 

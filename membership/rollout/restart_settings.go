@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -38,7 +39,7 @@ func ParseSettings(pairs []string) (map[string]string, error) {
 		}
 		if fixedSetting.MatchString(found[1] + "=" + found[2]) {
 			return nil, fail.WithHint(fail.Usagef("a restart must not change --%s: the member could lose its data or its cluster", found[1]),
-				"replace the member instead: etcdha member replace --help")
+				"replace the member instead: %s", advice.Command("etcdha member replace --help"))
 		}
 
 		settings[found[1]] = found[2]

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -56,7 +57,8 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 func (r *Restarts) checkUpgradable(h *machine) error {
 	switch {
 	case h.isStackedNode():
-		return fail.WithHint(fail.Unsafef("%s is a control-plane node, whose etcd belongs to kubeadm", h), "kubeadm upgrade plan")
+		return fail.WithHint(fail.Unsafef("%s is a control-plane node, whose etcd belongs to kubeadm", h),
+			"%s", advice.Command("kubeadm upgrade plan"))
 	case h.Etcd.Configure != "":
 		return fail.WithHint(fail.Unsafef("an installer owns the etcd on %s, and its next run would put the old version back", h),
 			"upgrade etcd with that installer")
@@ -89,7 +91,7 @@ func (r *Restarts) checkVersion() error {
 	isNotNewer := func(v string) bool { return !etcdversion.Older(r.version, v) }
 	if len(running) > 0 && !slices.ContainsFunc(running, isNotNewer) {
 		return fail.WithHint(fail.Unsafef("etcd %s does not start in a cluster of etcd %s", r.version, running[0]),
-			"etcdha makes no downgrade: see etcdctl downgrade --help")
+			"etcdha makes no downgrade: see %s", advice.Command("etcdctl downgrade --help"))
 	}
 
 	if err := r.seen.CheckNewVersion(r.version); err != nil {
@@ -135,7 +137,7 @@ func (r *Restarts) checkInstalled() error {
 
 		if etcdversion.Older(m.Status.Version, e.Version) || etcdversion.Older(e.Version, m.Status.Version) {
 			return fail.WithHint(fail.Unsafef("%s runs etcd %s, but %s is now %s", m.Label(), m.Status.Version, e.Program, e.Version),
-				"put the old one back, or upgrade with all checks: %s --etcd %s", installer.Restart, e.Program)
+				"put the old one back, or upgrade with all checks: %s", advice.Commandf("%s --etcd %s", installer.Restart, e.Program))
 		}
 	}
 	return nil
@@ -180,7 +182,7 @@ func (r *Restarts) audit(ctx context.Context, t *hostTask, store string, w *Work
 	var report struct {
 		Results []struct {
 			ID, Note string
-			Findings []struct{ Text, Remedy string }
+			Findings []auditFinding
 		}
 	}
 	out, err := t.host.command(ctx, "etcdha", "audit", "--write-out=json", store, "--endpoints="+r.endpointFor(t))
@@ -197,7 +199,7 @@ func (r *Restarts) audit(ctx context.Context, t *hostTask, store string, w *Work
 		}
 
 		if len(result.Findings) > 0 {
-			return fail.WithHint(fail.Unsafef("%s: %s", result.ID, result.Findings[0].Text), "%s", result.Findings[0].Remedy)
+			return fail.WithHint(fail.Unsafef("%s: %s", result.ID, result.Findings[0].Text), "%s", result.Findings[0].advice())
 		}
 		if result.Note != "" && result.ID != "upgrade-flags" { // each host has already tested its flags with the new etcd
 			w.warn("the check " + result.ID + " was not made: it needs " + result.Note)
@@ -241,7 +243,8 @@ func (r *Restarts) awaitVersion(ctx context.Context) error {
 		for _, m := range r.seen.Listed() {
 			switch v := r.queryVersions(ctx, m.Endpoint); {
 			case v.Cluster == "":
-				r.leaveToUser("%s does not report the version of the cluster over HTTP; check it: etcdha endpoint status", m.Label())
+				r.leaveToUser("%s does not report the version of the cluster over HTTP; check it: %s",
+					m.Label(), advice.Command("etcdha endpoint status"))
 			case r.isOld(v.Cluster), r.isOld(v.Storage):
 				return fmt.Errorf("%s has not raised the version of the cluster and of its db yet", m.Label())
 			}
@@ -249,3 +252,11 @@ func (r *Restarts) awaitVersion(ctx context.Context) error {
 		return nil
 	})
 }
+
+// An auditFinding is a finding in the JSON output of "etcdha audit".
+type auditFinding struct {
+	Text, Remedy string
+	Commands     []advice.Command
+}
+
+func (f auditFinding) advice() advice.Hint { return advice.Hint{Text: f.Remedy, Commands: f.Commands} }

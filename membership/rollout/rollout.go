@@ -11,12 +11,12 @@ package rollout
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -82,10 +82,10 @@ type Rollout struct {
 	invitation provision.Invitation
 	failed     *arrival // the new member whose etcd did not start, or nil
 
-	lost      []quorum.ID // the members to be removed that are down; see [Rollout.Lost]
-	withdrawn []quorum.ID // members that the hosts no longer use
-	kept      []uint64    // members whose removal was canceled
-	userTasks []string    // the tasks that are left for the user
+	lost      []quorum.ID   // the members to be removed that are down; see [Rollout.Lost]
+	withdrawn []quorum.ID   // members that the hosts no longer use
+	kept      []uint64      // members whose removal was canceled
+	userTasks []advice.Hint // the tasks that are left for the user
 
 	hasRetiredLocal bool
 }
@@ -131,7 +131,13 @@ func (r *Rollout) IsUnfinished() bool { return len(r.journal.Arrivals)+len(r.jou
 
 // leaveToUser records a task for the user, which is printed at the end of the output.
 func (r *Rollout) leaveToUser(format string, args ...any) {
-	if line := fmt.Sprintf(format, args...); !slices.Contains(r.userTasks, line) {
-		r.userTasks = append(r.userTasks, line)
+	r.userTasks = appendNew(r.userTasks, advice.Hintf(format, args...))
+}
+
+// appendNew appends a hint, unless it is empty or the list already has it.
+func appendNew(all []advice.Hint, hint advice.Hint) []advice.Hint {
+	if hint.IsZero() || slices.ContainsFunc(all, func(other advice.Hint) bool { return other.Text == hint.Text }) {
+		return all
 	}
+	return append(all, hint)
 }

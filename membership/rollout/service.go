@@ -35,7 +35,7 @@ func (r *Rollout) serviceArrivals() (all []*arrival) {
 		case r.hasMemberService(r.local, a.IsNode):
 			all = append(all, a)
 		default: // the service can only be copied from a host that has it
-			r.leaveToUser("on %s: etcdha init --hosts %s", r.hosts[i], a.Address())
+			r.leaveToUser("on %s: %s", r.hosts[i], advice.Command("etcdha init --hosts "+a.Address()))
 		}
 	}
 	return all
@@ -104,7 +104,7 @@ func (r *Rollout) planService(w *Work) {
 		a.mayLackService = r.isLeftOver(a)
 		r.reportMissingCAKey(a)
 		if err := provision.CheckHostName(a.host.String(), a.host.Name, a.host.otherNames()); err != nil {
-			w.warn(err.Error() + ": " + fail.Hint(err))
+			w.advise(advice.Hintf("%v: %s", err, fail.Hint(err)))
 		}
 
 		w.add(a.host, "set up the etcdha service, with its own user")
@@ -121,12 +121,13 @@ func (r *Rollout) planService(w *Work) {
 	for _, d := range r.serviceDepartures(len(arrivals) > 0) {
 		w.add(d.host, "stop the etcdha service, and delete its configuration and secrets")
 		for _, dir := range d.host.StoreDirs {
-			r.leaveToUser("unless %s is on shared storage, its backups stay on %s: see etcdha snapshot copy --help", dir, d.host)
+			r.leaveToUser("unless %s is on shared storage, its backups stay on %s: see %s",
+				dir, d.host, advice.Command("etcdha snapshot copy --help"))
 		}
 	}
 
 	for _, line := range r.userTasks {
-		w.warn("left to you: " + line)
+		w.advise(advice.Hintf("left to you: %s", line))
 	}
 }
 
@@ -304,6 +305,7 @@ func (r *Rollout) recordServiceResult(a *arrival, printed string, err error) err
 	}
 
 	a.hasFailedService = true
-	r.leaveToUser("%s takes no backups; on a host with the service, run: etcdha init --hosts %s (%v)", a.host, a.Address(), err)
+	r.leaveToUser("%s takes no backups; on a host with the service, run: %s (%v)",
+		a.host, advice.Command("etcdha init --hosts "+a.Address()), err)
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
@@ -18,7 +19,7 @@ func TestAHostWithoutTheServiceBlocksNoLaterChange(t *testing.T) {
 			expect.Contains(t, err, "set up the etcdha service on m4: a file is missing")
 		}
 
-		expect.Contains(t, strings.Join(s.must(next).left, "\n"), "m4 takes no backups", "etcdha init --hosts 192.0.2.4")
+		expect.Contains(t, advice.Lines(s.must(next).left...), "m4 takes no backups", "etcdha init --hosts 192.0.2.4")
 		if len(s.unfinished()) > 0 {
 			t.Errorf("%s leaves %v", next, s.unfinished())
 		}
@@ -41,8 +42,8 @@ func TestTheKeyThatNewBackupsLackIsNamed(t *testing.T) {
 	s.host("m1").keptCAKey = "/pki/ca-key.pem"
 
 	c := s.must("add m4")
-	for _, lines := range [][]string{c.work.Warnings, c.left} {
-		expect.Contains(t, strings.Join(lines, "\n"), "its backups will lack it: copy /pki/ca-key.pem of m1 there")
+	for _, lines := range [][]advice.Hint{c.work.Warnings, c.left} {
+		expect.Contains(t, advice.Lines(lines...), "its backups will lack it: copy /pki/ca-key.pem of m1 there")
 	}
 }
 
@@ -90,7 +91,7 @@ func TestTheServiceOfAStoppedHostWithoutAUnitIsNamed(t *testing.T) {
 	c := s.must("remove m3")
 
 	expect.Contains(t, s.host("m3").state(), "service=true secrets=true")
-	expect.Contains(t, strings.Join(c.left, "\n"), "m3 still has the etcdha service and its secrets")
+	expect.Contains(t, advice.Lines(c.left...), "m3 still has the etcdha service and its secrets")
 }
 
 func TestTheThirdNodeSchedulesTheAudit(t *testing.T) {

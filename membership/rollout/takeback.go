@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -19,7 +20,7 @@ var ErrTakenBack = errors.New("the new member was taken back")
 //
 // executorErr is the error with which the executor e has failed. TakeBack returns the tasks that are left for the user. Its
 // error is executorErr, extended with the outcome of the cancellation.
-func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, executorErr error) (left []string, _ error) {
+func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, executorErr error) (left []advice.Hint, _ error) {
 	a := r.failed
 	if a == nil || ctx.Err() != nil {
 		return nil, executorErr
@@ -34,7 +35,7 @@ func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, executorE
 		"Fix the error, and repeat the command\nif etcd had no contact with the others, check the firewalls", a.host)
 }
 
-func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arrival) (_ []string, err error) {
+func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arrival) (_ []advice.Hint, err error) {
 	r.Progress.Doing("take " + a.Name + " back, because its etcd did not start")
 
 	endpoints := r.voters()

@@ -73,7 +73,7 @@ func (p Place) Address() string { return append(etcdclient.Hosts(p.PeerURLs...),
 
 // DeleteChange is the command that deletes the [Change] record from etcd. etcdha suggests this command to the user if the
 // record seems to have been written by another program.
-const DeleteChange = "etcdctl del " + membership.RolloutKey
+const DeleteChange advice.Command = "etcdctl del " + membership.RolloutKey
 
 // InCluster returns the unfinished membership change that is recorded in etcd, if any. It reads the connected member's
 // local data, so it needs no quorum.
@@ -154,11 +154,9 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 	// If an ssh destination in the record looks unusual, do not build a command from the record. The destination would become
 	// an argument of that command, and could be parsed as a flag.
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isUnusual) {
-		w.Continue = repeatCommand
-		w.GiveUp = "run: " + DeleteChange
+		w.Ways = NewWays(repeatCommand, advice.Hintf("run: %s", DeleteChange))
 	} else {
-		w.Continue = c.continueAdvice()
-		w.GiveUp = c.giveUpAdvice()
+		w.Ways = NewWays(c.continueAdvice(), c.giveUpAdvice())
 	}
 
 	return []Work{w}
@@ -200,8 +198,8 @@ func filter(places []Place, is func(Place) bool) []Place {
 	return slices.DeleteFunc(slices.Clone(places), func(p Place) bool { return !is(p) })
 }
 
-// continueAdvice returns the command that finishes the change, for [Work.Continue].
-func (c change) continueAdvice() string {
+// continueAdvice returns the command that finishes the change, for [Ways.Continue].
+func (c change) continueAdvice() advice.Hint {
 	added := filter(c.Arrivals, func(a Place) bool { return !a.IsKept })
 	removed := filter(c.Departures, func(d Place) bool { return d.ID != 0 })
 
@@ -221,7 +219,7 @@ func (c change) continueAdvice() string {
 }
 
 // addCommand is like [change.command], but includes the new member's peer URLs if the user gave them instead of a host.
-func (c change) addCommand(verb string, added []Place, places ...Place) string {
+func (c change) addCommand(verb string, added []Place, places ...Place) advice.Hint {
 	command := advice.Change{Verb: verb, Names: c.names(places)}
 	if len(added) == 1 && added[0].Destination.Host == "" {
 		command.PeerURLs = added[0].PeerURLs
@@ -229,12 +227,12 @@ func (c change) addCommand(verb string, added []Place, places ...Place) string {
 	return c.format(command, places)
 }
 
-// giveUpAdvice returns the command that abandons the change, or "" if it is too late.
+// giveUpAdvice returns the command that abandons the change, or an empty hint if it is too late.
 //
 // If the change has new members that have not yet replaced old members, the command removes those new members. Otherwise, the
 // command is "member add" for the old members that were to be removed but are still in the cluster. Adding such a member
 // cancels its removal, because the new command supersedes the unfinished change and does not remove the member.
-func (c change) giveUpAdvice() string {
+func (c change) giveUpAdvice() advice.Hint {
 	remaining := filter(c.Departures, c.isMember)
 	hasRemoved := slices.ContainsFunc(c.Departures, c.wasRemoved)
 
@@ -254,10 +252,10 @@ func (c change) giveUpAdvice() string {
 		}
 		return c.command("add", remaining...)
 	}
-	return ""
+	return advice.Hint{}
 }
 
-func (c change) command(verb string, places ...Place) string {
+func (c change) command(verb string, places ...Place) advice.Hint {
 	return c.addCommand(verb, nil, places...)
 }
 
@@ -289,18 +287,18 @@ func (c change) names(places []Place) (names []string) {
 
 // format returns the advice "run: COMMAND". It adds the flags that mark members as control-plane nodes or their hosts as
 // lost. It also repeats the flags --unconfirmed and --apiservers=none if the interrupted command had them.
-func (c change) format(command advice.Change, places []Place) string {
+func (c change) format(command advice.Change, places []Place) advice.Hint {
 	layout := advice.OfHost(slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }))
 	for _, p := range filter(places, func(p Place) bool { return p.IsGone }) {
 		command.Gone = append(command.Gone, p.Address())
 	}
 
-	words := "run: " + layout.Line(command)
+	var flags string
 	for _, host := range c.Unconfirmed {
-		words += " --unconfirmed=" + text.Quote(host)
+		flags += " --unconfirmed=" + text.Quote(host)
 	}
 	if c.SkipsApiservers {
-		words += " --apiservers=none"
+		flags += " --apiservers=none"
 	}
-	return words
+	return advice.Hintf("run: %s", layout.Line(command)+advice.Command(flags))
 }

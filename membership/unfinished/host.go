@@ -1,7 +1,6 @@
 package unfinished
 
 import (
-	"cmp"
 	"encoding/json"
 	"io/fs"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -40,8 +40,7 @@ type Restart struct {
 	At     time.Time
 	IsOpen bool // true if this host's edit is still pending: it was neither confirmed nor undone
 
-	// Continue and GiveUp have the same format as in [Work]. GiveUp is "" if there is nothing to undo.
-	Continue, GiveUp string
+	Ways // GiveUp is "" if there is nothing to undo
 
 	Notice *RestartNotice `json:",omitempty"`
 }
@@ -52,8 +51,7 @@ type RestartNotice struct {
 	Since  time.Time     // when the restart began; continuing the restart does not change it
 	Stops  string        // the member that the restart is taking out of service, or ""
 
-	// Continue and GiveUp have the same format as in [Restart].
-	Continue, GiveUp string
+	Ways // as in [Restart]
 }
 
 // OnHost returns the unfinished work that is recorded on this host. Set isBusy if another command holds the host's lock.
@@ -89,12 +87,12 @@ func findRecovery(now time.Time) []Work {
 		return nil
 	}
 
-	w := Work{Code: finding.RecoveryUnfinished, What: "a recovery", Since: since, StopsEtcd: true, Continue: installer.Recover}
-	w.GiveUp = "repair the cluster by hand, and run on each host: rm " + RosterFile
+	w := Work{Code: finding.RecoveryUnfinished, What: "a recovery", Since: since, StopsEtcd: true}
+	w.Ways = NewWays(installer.Recover, advice.Hintf("repair the cluster by hand, and run on each host: %s", advice.Command("rm "+RosterFile)))
 	if r := roster.Rollback; r != nil {
+		rollBack := installer.Recover.Edit(func(c advice.Command) advice.Command { return advice.Commandf("%s --at %s", c, text.Quote(r.At)) })
 		w.What = "the rollback to " + r.At
-		w.Continue = installer.Recover + " --at " + text.Quote(r.At)
-		w.GiveUp = "unless it has restored the data, " + installer.Recover
+		w.Ways = NewWays(rollBack, advice.Hintf("unless it has restored the data, %s", installer.Recover))
 	}
 
 	return []Work{w}
@@ -111,33 +109,33 @@ func findRestart(hostname string) []Work {
 		r = Restart{}
 	}
 
-	w := Work{
-		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen,
-		Continue: r.Continue, GiveUp: r.GiveUp,
-	}
+	w := Work{Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen, Ways: r.Ways}
 	// The notice takes precedence, so that all hosts describe the restart alike.
 	if notice != nil && isCurrent(notice.Member) {
 		w.Since = notice.Since
 		w.Members = notice.Stops
-		w.Continue = notice.Continue
-		w.GiveUp = notice.GiveUp
+		w.Ways = notice.Ways
 	}
 	if !r.IsOpen && w.Continue == "" {
 		return nil
 	}
 
-	forget := "rm " + RestartFile
+	forget := advice.Command("rm " + RestartFile)
 	// Choose the advice for abandoning the restart. Normally, the user just deletes the record file. But if the interrupted
 	// restart may have left etcd stopped, the user must restart the member instead.
 	if r.IsOpen && r.Member != (datadir.Owner{}) {
-		forget = "etcdha member restart"
+		forget = advice.Command("etcdha member restart")
 		stopped := finding.Subjects(w.Members, etcdflags.OfHost("/").Value("name"))
 		w.Members = strings.Join(slices.Compact(stopped), ",")
 	}
 
-	w.Continue = cmp.Or(w.Continue, repeatCommand)
-	w.GiveUp = cmp.Or(w.GiveUp, "run on "+hostname+": "+forget)
+	w.Ways = NewWays(w.ToContinue().Or(repeatCommand), w.ToGiveUp().Or(RunOn(hostname, forget)))
 	return []Work{w}
+}
+
+// RunOn returns the advice to run a command on a host, in the format of [Ways].
+func RunOn(hostname string, command advice.Command) advice.Hint {
+	return advice.Hintf("run on %s: %s", hostname, command)
 }
 
 // isCurrent reports whether a record that was written for a member still applies to this host. It does not if the member
@@ -157,12 +155,12 @@ func findRewiring(hostname string) []Work {
 		return nil
 	}
 
-	command := func(servers []string) string {
-		return "run on " + hostname + ": etcdha apiserver rewire --etcd-servers " + text.Quote(strings.Join(servers, ","))
+	command := func(servers []string) advice.Hint {
+		return RunOn(hostname, advice.Command("etcdha apiserver rewire --etcd-servers "+text.Quote(strings.Join(servers, ","))))
 	}
 
 	return []Work{{
 		Code: finding.RewiringUnfinished, What: "the rewiring of kube-apiserver on " + hostname, Since: r.Since, IsRunning: r.IsRunning,
-		Continue: command(r.To), GiveUp: command(r.From),
+		Ways: NewWays(command(r.To), command(r.From)),
 	}}
 }

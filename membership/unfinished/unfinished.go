@@ -7,14 +7,40 @@ package unfinished
 
 import (
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership"
 )
 
 // repeatCommand is the advice to give when the original command cannot be reconstructed from the record.
-const repeatCommand = "repeat its line"
+var repeatCommand = advice.Prose("repeat its line")
+
+// Ways describes how to continue some work, and how to give it up. Hosts store it, and report it to each other.
+type Ways struct {
+	// Continue and GiveUp each name a command and where to run it, as in "run on cp1: etcdha recover". GiveUp is "" if
+	// it is too late to abandon the work.
+	Continue, GiveUp string
+
+	Commands []advice.Command `json:"commands,omitempty"` // the commands in both texts
+}
+
+// NewWays returns the record of two hints.
+func NewWays(toContinue, toGiveUp advice.Hint) Ways {
+	return Ways{Continue: toContinue.Text, GiveUp: toGiveUp.Text, Commands: advice.Lines(toContinue, toGiveUp).Commands}
+}
+
+// ToContinue returns the text of Continue with its command.
+func (w Ways) ToContinue() advice.Hint { return w.hint(w.Continue) }
+
+// ToGiveUp returns the text of GiveUp with its command.
+func (w Ways) ToGiveUp() advice.Hint { return w.hint(w.GiveUp) }
+
+// hint returns one of the two texts, with only the commands that it contains.
+func (w Ways) hint(text string) advice.Hint {
+	both := advice.Hint{Text: text, Commands: w.Commands}
+	return both.Edit(func(c advice.Command) advice.Command { return c })
+}
 
 // Work is one unfinished job.
 type Work struct {
@@ -24,9 +50,7 @@ type Work struct {
 	IsRunning bool      // the command is still running
 	StopsEtcd bool      // the work may have left etcd stopped on its host
 
-	// Continue and GiveUp each name a command and where to run it, as in "run on cp1: etcdha recover". GiveUp is "" if
-	// it is too late to abandon the work.
-	Continue, GiveUp string
+	Ways
 
 	// Members lists the members that the work may have left out of service, separated by commas.
 	Members string `json:"-"`
@@ -45,19 +69,19 @@ func (w Work) findingFor(running string) membership.Finding {
 		return membership.Finding{Severity: membership.Notice, Code: w.Code, Involves: w.Members, Text: w.What + " is running" + since}
 	}
 
-	resume := "to continue, " + w.Continue
-	if w.Continue == running && running != repeatCommand {
-		resume = "this command continues it"
+	resume := advice.Hintf("to continue, %s", w.ToContinue())
+	if w.Continue == running && running != repeatCommand.Text {
+		resume = advice.Prose("this command continues it")
 	}
 
-	giveUp := "it is too late to give it up"
+	giveUp := advice.Prose("it is too late to give it up")
 	if w.GiveUp != "" {
-		giveUp = "to give it up, " + w.GiveUp
+		giveUp = advice.Hintf("to give it up, %s", w.ToGiveUp())
 	}
 
 	return membership.Finding{
 		Severity: membership.Warning, Code: w.Code, Involves: w.Members, Text: w.What + " has not finished" + since,
-		Remedy: resume + "\n" + giveUp,
+		Remedy: advice.Lines(resume, giveUp),
 	}
 }
 
@@ -65,11 +89,11 @@ func (w Work) findingFor(running string) membership.Finding {
 func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...) }
 
 // FindingsFor is like [Findings], but is meant for a command that may itself be continuing the unfinished work.
-// runningCommand has the format of [Work.Continue]. The findings do not advise the user to run it again.
+// runningCommand has the format of [Ways.Continue]. The findings do not advise the user to run it again.
 func FindingsFor(runningCommand string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
 		if !slices.ContainsFunc(all[:i], w.isSameJob) {
-			w.GiveUp = strings.Join(w.giveUpCommands(all), "\nand ")
+			w.Ways = NewWays(w.ToContinue(), advice.Join("\nand ", w.giveUpCommands(all)...))
 			found = append(found, w.findingFor(runningCommand))
 		}
 	}
@@ -81,21 +105,22 @@ func (w Work) isSameJob(other Work) bool { return w.Code == other.Code && w.Cont
 
 // giveUpCommands returns the distinct commands with which the hosts that report this job give it up. Some restarts need
 // a command on each host.
-func (w Work) giveUpCommands(all []Work) (commands []string) {
+func (w Work) giveUpCommands(all []Work) (commands []advice.Hint) {
 	for _, other := range all {
-		if w.isSameJob(other) && other.GiveUp != "" && !slices.Contains(commands, other.GiveUp) {
-			commands = append(commands, other.GiveUp)
+		isListed := slices.ContainsFunc(commands, func(h advice.Hint) bool { return h.Text == other.GiveUp })
+		if w.isSameJob(other) && other.GiveUp != "" && !isListed {
+			commands = append(commands, other.ToGiveUp())
 		}
 	}
 	return commands
 }
 
-// OutageHint returns the hint for an etcd that does not answer, if unfinished work may be the cause. Otherwise it returns "".
-func OutageHint(all []Work) string {
+// OutageHint returns the hint for an etcd that does not answer, if unfinished work may be the cause. Otherwise the hint is empty.
+func OutageHint(all []Work) advice.Hint {
 	for _, w := range all {
 		if f := w.Finding(); w.StopsEtcd && !w.IsRunning {
-			return f.Text + "\n" + f.Remedy
+			return advice.Hintf("%s\n%s", f.Text, f.Remedy)
 		}
 	}
-	return ""
+	return advice.Hint{}
 }

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
@@ -39,8 +40,8 @@ func TestUnfinishedWorkShowsHowToContinueAndGiveUp(t *testing.T) {
 		if len(found) != 1 || found[0].Severity != membership.Warning {
 			t.Fatalf("%v: %+v", files, found)
 		}
-		expect.Contains(t, found[0].Text+found[0].Remedy, strings.Split(want, "|")...)
-		if running := Findings(OnHost(noon, true)...)[0]; running.Severity != membership.Notice || running.Remedy != "" {
+		expect.Contains(t, found[0].Text+found[0].Remedy.Text, strings.Split(want, "|")...)
+		if running := Findings(OnHost(noon, true)...)[0]; running.Severity != membership.Notice || running.Remedy.Text != "" {
 			t.Errorf("while its command runs: %+v", running)
 		}
 	}
@@ -58,12 +59,12 @@ func TestRestartExplainsItsMemberOnOtherHosts(t *testing.T) {
 		expect.Contains(t, f.Text, "since 2026-03-01 12:00:00 UTC")
 
 		causes := finding.Group([]finding.Fact{
-			{Code: finding.MemberDown, Subjects: []string{"cp3"}, Weight: finding.Warning, Remedy: "wait"},
-			{Code: finding.QuorumAtLimit, Subjects: []string{"cp3"}, Weight: finding.Warning, Remedy: "wait"},
-			{Code: finding.SettingsDiffer, Subjects: []string{"cp1"}, Weight: finding.Warning, Remedy: "wait"},
+			{Code: finding.MemberDown, Subjects: []string{"cp3"}, Weight: finding.Warning, Remedy: advice.Prose("wait")},
+			{Code: finding.QuorumAtLimit, Subjects: []string{"cp3"}, Weight: finding.Warning, Remedy: advice.Prose("wait")},
+			{Code: finding.SettingsDiffer, Subjects: []string{"cp1"}, Weight: finding.Warning, Remedy: advice.Prose("wait")},
 			{Code: f.Code, Subjects: finding.Subjects(f.Involves), Weight: finding.Warning, Remedy: f.Remedy},
 		})
-		if len(causes) != 1 || causes[0].Remedy != "to continue, run: new\nto give it up, run: old" {
+		if len(causes) != 1 || causes[0].Remedy.Text != "to continue, run: new\nto give it up, run: old" {
 			t.Errorf("%s: %+v", host, causes)
 		}
 	}

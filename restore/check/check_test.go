@@ -96,11 +96,11 @@ func TestMissingNodes(t *testing.T) {
 			"restore check ID",
 		3: "2 of 3 nodes have not come back. Start their kubelets, or, if they are gone for good:\n    kubectl delete node never old",
 	} {
-		if got := MissingNodes(nodes[:n], now, "etcdha restore check ID"); got != want {
+		if got := MissingNodes(nodes[:n], now, "etcdha restore check ID"); got.Text != want {
 			t.Errorf("of %d nodes: %q", n, got)
 		}
 	}
-	if got := MissingNodes(nodes[2:], now, ""); got != "" {
+	if got := MissingNodes(nodes[2:], now, ""); !got.IsZero() {
 		t.Errorf("all have come back: %q", got)
 	}
 }

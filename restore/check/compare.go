@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
@@ -130,7 +131,7 @@ func checkAlarms(o *membership.Observation) snapshot.Check {
 	}
 
 	check.Verdict = snapshot.Mismatch
-	check.Detail = strings.Join(slices.Compact(types),
-		",") + ", possibly inherited from the snapshot; for next steps, run etcdha member status"
+	check.Detail = strings.Join(slices.Compact(types), ",") + ", possibly inherited from the snapshot"
+	check.Hint = advice.Hintf("for next steps, run %s", advice.Command("etcdha member status"))
 	return check
 }

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -59,10 +60,10 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 	return all, nil
 }
 
-// MissingNodes returns advice about the nodes whose kubelets have not reconnected, or "" if no node is missing. If no
-// kubelet has reconnected yet, it is too early to say which nodes are gone, and the advice is to run the given command
+// MissingNodes returns advice about the nodes whose kubelets have not reconnected, or an empty hint if no node is missing.
+// If no kubelet has reconnected yet, it is too early to say which nodes are gone, and the advice is to run the given command
 // again later.
-func MissingNodes(nodes []Node, now time.Time, checkCommand string) string {
+func MissingNodes(nodes []Node, now time.Time, checkCommand advice.Command) advice.Hint {
 	var names []string
 	for _, n := range nodes {
 		if now.Sub(n.lastHeartbeat) > evictionTimeout {
@@ -72,10 +73,11 @@ func MissingNodes(nodes []Node, now time.Time, checkCommand string) string {
 
 	switch len(names) {
 	case 0:
-		return ""
+		return advice.Hint{}
 	case len(nodes):
-		return "no node has come back yet. After the kube-apiservers have run for 5 minutes, check which nodes are missing:\n    " + checkCommand
+		return advice.Hintf("no node has come back yet. After the kube-apiservers have run for 5 minutes, "+
+			"check which nodes are missing:\n    %s", checkCommand)
 	}
-	return fmt.Sprintf("%d of %d nodes have not come back. Start their kubelets, or, if they are gone for good:\n"+
-		"    kubectl delete node %s", len(names), len(nodes), strings.Join(names, " "))
+	return advice.Hintf("%d of %d nodes have not come back. Start their kubelets, or, if they are gone for good:\n    %s",
+		len(names), len(nodes), advice.Command("kubectl delete node "+strings.Join(names, " ")))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -70,14 +71,15 @@ func (s *Snapshot) readOrigin(ctx context.Context, live *snapshot.Verification) 
 	return o, err
 }
 
-const (
-	unusedCause = "the likely cause: etcd does not use the restored directory, or has not restarted since the restore"
+var (
+	unusedCause = advice.Prose("the likely cause: etcd does not use the restored directory, or has not restarted since the restore")
 
 	// unusedHint is for a cluster that shows no sign of the restore.
-	unusedHint = unusedCause + "\na restore that keeps the revisions and the token can look the same: docs/restore.md#what-the-check-proves"
+	unusedHint = advice.Lines(unusedCause,
+		advice.Prose("a restore that keeps the revisions and the token can look the same: docs/restore.md#what-the-check-proves"))
 
-	otherDataHint = "either etcd does not use the restored directory, or another snapshot was restored\n" +
-		"if you have restored captured changes or an earlier moment, add the revision that the restore printed: --rev N"
+	otherDataHint = advice.Prose("either etcd does not use the restored directory, or another snapshot was restored\n" +
+		"if you have restored captured changes or an earlier moment, add the revision that the restore printed: --rev N")
 )
 
 // idleEntries allows for the raft entries of a few elections, restarts and compactions. A raft log that has no further entries

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
@@ -54,11 +55,13 @@ func (s *Snapshot) compareOthers(ctx context.Context, cluster *Cluster, live Liv
 			Detail: "no other cluster answers at the addresses of " + english.Plural(len(others), "former member", "")}
 	}
 
-	const rejoin = "\n  etcdha host set-aside && etcdha member join --endpoints="
+	rejoin := func(endpoint string) advice.Command {
+		return advice.Command("etcdha host set-aside && etcdha member join --endpoints=" + text.Quote(endpoint))
+	}
 	return &snapshot.Check{Name: "others", Verdict: snapshot.Mismatch,
 		Detail: "members of the snapshot serve outside this cluster: " + strings.Join(serving, ", "),
-		Hint: "to keep the data of this cluster, run on the hosts of those members:" + rejoin + text.Quote(cluster.endpoint) +
-			"\nto keep the data at " + theirs + ", run on the hosts outside that cluster:" + rejoin + text.Quote(theirs)}
+		Hint: advice.Hintf("to keep the data of this cluster, run on the hosts of those members:\n  %s\n"+
+			"to keep the data at %s, run on the hosts outside that cluster:\n  %s", rejoin(cluster.endpoint), theirs, rejoin(theirs))}
 }
 
 // otherMembers returns the members of the snapshot that the cluster lacks. It returns none if the cluster has no address of the

@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
@@ -118,8 +119,8 @@ func compareMembers(ctx context.Context, cluster *Cluster, live Live) (*snapshot
 	if len(found) > 0 {
 		check.Verdict = snapshot.Mismatch
 		check.Detail = found[0].Text
-		check.Hint = "every host must restore the same snapshot with the same flags, and its etcd must use the restored directory\n" +
-			"to see which members differ, and what to do: etcdha member status --hash"
+		check.Hint = advice.Hintf("every host must restore the same snapshot with the same flags, and its etcd must use the restored directory\n"+
+			"to see which members differ, and what to do: %s", advice.Command("etcdha member status --hash"))
 	}
 	return check, nil
 }

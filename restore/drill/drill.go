@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -110,7 +111,7 @@ func (d *drill) replace(ctx context.Context, c *throwaway.Cluster, lost *throwaw
 	defer etcd.Close()
 
 	executor := membership.Executor{
-		Client: etcd, Endpoints: endpoints, Who: "etcdha restore rehearse --drill", Now: d.Now,
+		Client: etcd, Endpoints: endpoints, Who: string(drillCommand), Now: d.Now,
 		OnStep: func(_ context.Context, e membership.Event) error {
 			if e.Step != membership.EventStart || !added.Exited() {
 				return nil
@@ -185,3 +186,6 @@ func leaderFirst(ctx context.Context, c *throwaway.Cluster) ([]*throwaway.Server
 		}
 	}
 }
+
+// drillCommand is the command that runs a drill.
+const drillCommand advice.Command = "etcdha restore rehearse --drill"

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -189,7 +190,7 @@ func (p placer) owner(name string, d snapshot.HostDirectory) (uid, gid int) {
 		owner := cmp.Or(d.User, strconv.Itoa(uid)) + ":" + cmp.Or(d.Group, strconv.Itoa(gid))
 		p.log.Warn("the file's user or group does not exist on this host, so root is used instead: "+
 			"create the user or group, then run the chown command shown here",
-			"command", fmt.Sprintf("chown %s %s", text.Quote(owner), text.Quote(name)))
+			"command", advice.Commandf("chown %s %s", text.Quote(owner), text.Quote(name)))
 	}
 	return uid, gid
 }

@@ -3,6 +3,7 @@ package recovery
 import (
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/status"
 )
@@ -134,4 +135,9 @@ type Skipped struct {
 type Alternative struct {
 	Brief  string `json:"brief"`  // a short description
 	Detail string `json:"detail"` // a full description, with instructions for using the backup
+
+	Commands []advice.Command `json:"commands,omitempty"` // the commands in Detail
 }
+
+// Advice returns Detail with its commands.
+func (a Alternative) Advice() advice.Hint { return advice.Hint{Text: a.Detail, Commands: a.Commands} }

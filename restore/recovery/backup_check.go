@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -35,11 +36,11 @@ func (v *View) checkBackup() error {
 	case wantsNewest && b.Log.Suspicion != "" && b.Log.Revision > b.Revision:
 		return fail.WithHint(fail.Unsafef("the cluster may have lost data after backup %s: %s", b.ID, b.Log.Suspicion),
 			"choose the revision to restore, between --rev %d (the backup) and --rev %d (the last change); "+
-				"etcdha snapshot log shows the changes in that range", b.Revision, b.Log.Revision)
+				"%s shows the changes in that range", b.Revision, b.Log.Revision, advice.Command("etcdha snapshot log"))
 	case !wantsNewest && !isCovered:
 		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its change log cover only the revisions from %d to %d", v.Revision,
 			b.ID, b.Revision, b.Log.Revision),
-			"omit --rev to restore the newest revision; for an older revision, see etcdha restore --help")
+			"omit --rev to restore the newest revision; for an older revision, see %s", advice.Command("etcdha restore --help"))
 	}
 	return b.ContentErr
 }

@@ -65,7 +65,7 @@ func (v *View) PassedOver() []string {
 func (v *View) Alternatives() (all []Alternative) {
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		for _, a := range h.Backup.Alternatives {
-			if !slices.Contains(all, a) {
+			if !slices.ContainsFunc(all, func(other Alternative) bool { return other.Detail == a.Detail }) {
 				all = append(all, a)
 			}
 		}

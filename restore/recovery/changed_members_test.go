@@ -205,7 +205,7 @@ func TestTaskForARemovedHost(t *testing.T) {
 		change(removed)
 
 		task := removed.cleanUp(&source{state: &State{Members: members(1, 2)}, hosts: v.Hosts[:2]})
-		if task.Command != want {
+		if string(task.Command) != want {
 			t.Errorf("%q, want %q", task.Command, want)
 		}
 	}

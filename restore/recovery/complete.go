@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -16,13 +17,13 @@ import (
 func (v *View) complete(s *source) (*Step, error) {
 	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
 		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm is blocking writes", h.Etcd.Alarm),
-			"to see how to clear the alarm: etcdha member status")
+			"to see how to clear the alarm: %s", advice.Command("etcdha member status"))
 	}
 	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
 		return nil, fail.WithHint(fail.Unsafef(
 			"etcd on %s is serving requests, but its files are not in %s. If the files were deleted, etcd will exit within 30 seconds",
 			names(bare), bare[0].Etcd.DataDir),
-			"save the data immediately on that host: ETCDHA_STORE= etcdha snapshot save FILE")
+			"save the data immediately on that host: %s", advice.Command("ETCDHA_STORE= etcdha snapshot save FILE"))
 	}
 
 	if step := v.stabilize(s); step != nil {

@@ -1,10 +1,10 @@
 package recovery
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -35,17 +35,18 @@ func (p *Plan) Unanswered() error {
 	if len(risks) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept the risk, add:%s%s", flags,
-		p.abandonedHint())
+
+	accept := advice.Hintf("nothing was changed; to accept the risk, add:%s", flags)
+	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "%s", advice.Lines(accept, p.abandonedHint()))
 }
 
 // abandonedHint returns a hint on how to bring back an unreachable host instead of abandoning it.
 //
 // Members that run on empty disks must be stopped first. They vote under their old IDs, but have forgotten the writes that they
 // acknowledged. They would elect the returning host as leader even if it lacks some of those writes.
-func (p *Plan) abandonedHint() string {
+func (p *Plan) abandonedHint() advice.Hint {
 	if len(p.Abandoned) == 0 {
-		return ""
+		return advice.Hint{}
 	}
 
 	s := p.view.source()
@@ -55,8 +56,8 @@ func (p *Plan) abandonedHint() string {
 		return runsEmpty && d.sameIDs(s.state)
 	})
 	if len(empty) == 0 {
-		return "\nif a missing host is just powered off, start it instead, and repeat the command"
+		return advice.Prose("if a missing host is just powered off, start it instead, and repeat the command")
 	}
-	return fmt.Sprintf("\nif a missing host returns with outdated data, a member without data could elect that host as leader. "+
-		"Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
+	return advice.Hintf("if a missing host returns with outdated data, a member without data could elect that host as leader. "+
+		"Before you start a missing host, run on %s: %s", names(empty), advice.Command("etcdha host stop etcd"))
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -157,7 +158,7 @@ func (v *View) EndpointTasks(e Endpoint) []Task {
 	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
 		why := "The controlPlaneEndpoint was tested only from " + names(ready) + ", and that test failed. " +
 			"Some load balancers do not let a host reach itself, so check the endpoint from another machine"
-		return []Task{{Why: why, Command: "kubectl get --raw=/readyz"}}
+		return []Task{{Why: why, Command: advice.Command("kubectl get --raw=/readyz")}}
 	}
 	return nil
 }
@@ -170,8 +171,8 @@ func (v *View) EndpointErr(e Endpoint) error {
 	return fail.WithHint(fmt.Errorf("the cluster is up, but %s cannot reach the cluster's controlPlaneEndpoint %s",
 		names(v.readyAPIServers()), e.Address),
 		"the data needs no further recovery: point the load balancer or the DNS name only at %s\n"+
-			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
-			"then check the endpoint: %s", names(v.readyAPIServers()), v.recheckCommand())
+			"if kube-vip has an old certificate, run on each of these hosts: %s\n"+
+			"then check the endpoint: %s", names(v.readyAPIServers()), advice.Command("etcdha host restart clients"), v.recheckCommand())
 }
 
 func (v *View) readyAPIServers() []*Host {
@@ -180,6 +181,6 @@ func (v *View) readyAPIServers() []*Host {
 
 // recheckCommand returns a command with which the user can check the controlPlaneEndpoint again. It does not reuse the
 // user's original command, because a command that requested a rollback cannot be repeated.
-func (v *View) recheckCommand() string {
-	return "etcdha recover --hosts " + text.Quote(cmp.Or(first(v.readyAPIServers()), v.Hosts[0]).Destination)
+func (v *View) recheckCommand() advice.Command {
+	return advice.Command("etcdha recover --hosts " + text.Quote(cmp.Or(first(v.readyAPIServers()), v.Hosts[0]).Destination))
 }

@@ -111,7 +111,7 @@ func TestHintForAnEndpointOfNewHostsBeginsWithTheDrill(t *testing.T) {
 
 		err := r.guardEndpoint(t.Context(), v, newStep(Mark, v.Hosts, always()))
 
-		firstLine, _, _ := strings.Cut(fail.Hint(err), "\n")
+		firstLine, _, _ := strings.Cut(fail.Hint(err).Text, "\n")
 		expect.Contains(t, firstLine, drillPage)
 	}
 }
@@ -126,7 +126,7 @@ func TestAChangeOfAddressesIsNotADrill(t *testing.T) {
 
 		hint := fail.Hint(r.guardEndpoint(t.Context(), v, newStep(Mark, v.Hosts, always())))
 
-		expect.Equal(t, name+": drill in the hint", strings.Contains(hint, "drill"), moves == nil)
+		expect.Equal(t, name+": drill in the hint", strings.Contains(hint.Text, "drill"), moves == nil)
 		expect.Equal(t, name+": drill in the task", strings.Contains(v.EndpointTasks(down)[0].Why, "drill"), moves == nil)
 	}
 }

@@ -3,6 +3,7 @@ package recovery
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -28,7 +29,8 @@ func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
 		"repeat the command\nif no backup has the key of ConfigMaps, or they use another prefix, that will not help. In that case:\n"+
 			"remove kubeadm from the PATH of the hosts, so that etcdha does not run it, and repeat the command;\n"+
-			"then set up each node yourself with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
+			"then set up each node yourself with the output of: %s",
+		advice.Command("etcdha restore kubeadm-config --now --etcd-servers URLS"))
 }
 
 // etcdHasOwnHosts reports whether etcd and kube-apiserver run on separate hosts. It concludes so if any kube-apiserver

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -55,8 +56,9 @@ type Host struct {
 	Backup    *Backup `json:"backup,omitempty"`    // the backup that this host would restore
 	BackupErr string  `json:"backupErr,omitempty"` // why the host cannot read any backup
 
-	// BackupHint is the hint for BackupErr, if it has one.
-	BackupHint string `json:"backupHint,omitempty"`
+	// BackupHint is the hint for BackupErr, if it has one. BackupCommands lists the commands in that hint.
+	BackupHint     string           `json:"backupHint,omitempty"`
+	BackupCommands []advice.Command `json:"backupCommands,omitempty"`
 
 	// IsNameShared means that several clusters have the same name. BackupErr lists them, and the user must choose one.
 	IsNameShared bool `json:"isNameShared,omitempty"`
@@ -65,6 +67,11 @@ type Host struct {
 
 	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // interrupted operations recorded on the host
 	RolledBack *Rollback         `json:"rolledBack,omitempty"` // the content of [RollbackFile]
+}
+
+// BackupAdvice returns BackupHint with its commands.
+func (h *Host) BackupAdvice() advice.Hint {
+	return advice.Hint{Text: h.BackupHint, Commands: h.BackupCommands}
 }
 
 // A Query specifies the additional checks that a host runs for its report.

@@ -223,9 +223,10 @@ func (v *View) checkTargetNamesMember(s *source) error {
 	return fail.WithHint(fail.Unsafef(
 		"--target names no member of the cluster, which %s. The recovery would add the new hosts to that cluster, and not make a copy:\n  %s",
 		state, s.state.identity()),
-		"to try a backup beside the cluster: etcdha restore rehearse latest\n"+
+		"to try a backup beside the cluster: %s\n"+
 			"for a copy, restore on hosts that cannot reach the cluster: "+drillPage+"\n"+
 			"to repair the cluster, omit --target; to move it to the new hosts afterwards: %s",
+		advice.Command("etcdha restore rehearse latest"),
 		advice.Hosts.Line(advice.Change{Verb: "apply --target", Names: []string{"FILE"}}))
 }
 
@@ -245,7 +246,7 @@ func (v *View) checkRebuiltCAs() error {
 	return fail.WithHint(fail.Unsafef("cannot restore on %s: the CAs there differ from the CAs in the backup. "+
 		"The CAs there belong to the cluster that you named with --replace, "+
 		"so the nodes of the backed-up cluster would not trust them", names(rebuilt)),
-		"before you retry, back up and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
+		"before you retry, back up and reset those hosts: %s", advice.Command("ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset"))
 }
 
 func (v *View) otherClusterError(s *source, other *Host) error {

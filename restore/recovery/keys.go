@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
@@ -26,7 +27,7 @@ func (v *View) checkKeys(s *source) error {
 	return fail.WithHint(fail.Unsafef(
 		"the rollback could take the API down, because the backup contains objects that a kube-apiserver cannot read: %v", lacking),
 		"%s\nthen repeat the command\nto roll back without the key and accept that the API may stay down, "+
-			"first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
+			"first run on each host: %s", fail.Hint(lacking), advice.Command("etcdha host stop apiserver"))
 }
 
 // MissingKeys returns warnings about the encryption keys that the restored objects need, but that are missing. A plan
@@ -54,7 +55,7 @@ func (v *View) MissingKeys(p *Plan) []error {
 
 // keysLackedByHosts returns an error that lists the encryption keys that c needs and a kube-apiserver lacks. c may be nil.
 func (v *View) keysLackedByHosts(c *Content) (err error) {
-	var hints []string
+	var hints []advice.Hint
 	for _, u := range cmp.Or(c, new(Content)).Encryption {
 		if on := v.where(func(h *Host) bool { return h.APIServer.Keys.Lacks(u) }); len(on) > 0 {
 			lack := "lacks the key"
@@ -70,25 +71,29 @@ func (v *View) keysLackedByHosts(c *Content) (err error) {
 		}
 	}
 
-	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
+	return fail.WithHint(err, "%s", advice.Lines(hints...))
 }
 
 // addKeyHint explains how to add a key to the encryption configuration of a kube-apiserver. file is "" if no such
 // configuration exists.
-func (v *View) addKeyHint(u kubernetes.KeyUse, file string) string {
+func (v *View) addKeyHint(u kubernetes.KeyUse, file string) advice.Hint {
 	if u.Name == kubernetes.Identity {
-		return `these Secrets are not encrypted: on each of these hosts, add "- identity: {}" as the last provider in ` + file
+		return advice.Hintf(`these Secrets are not encrypted: on each of these hosts, add "- identity: {}" as the last provider in %s`, file)
 	}
 
-	add := fmt.Sprintf("on each of these hosts, add %s as the last provider in %s\n", u.Name,
+	add := advice.Hintf("on each of these hosts, add %s as the last provider in %s", u.Name,
 		cmp.Or(file, "a file for --encryption-provider-config"))
 	if u.File == "" {
-		return add + otherBackupHint + text.Quote(cmp.Or(file, "FILE"))
+		return advice.Lines(add, otherBackupHint(cmp.Or(file, "FILE")))
 	}
-	return add + "to print the key: etcdha restore files " + v.Backup.ID + " --print " + text.Quote(u.File)
+	return advice.Hintf("%s\nto print the key: %s",
+		add, advice.Commandf("etcdha restore files %s --print %s", v.Backup.ID, text.Quote(u.File)))
 }
 
-const otherBackupHint = "look for the key in a backup from the time when it was in use: etcdha restore files ID --print "
+func otherBackupHint(file string) advice.Hint {
+	return advice.Hintf("look for the key in a backup from the time when it was in use: %s",
+		advice.Command("etcdha restore files ID --print "+text.Quote(file)))
+}
 
 // keysLackedByBackup returns an error that lists the encryption keys that are missing from the backup's host files. c may be nil.
 func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
@@ -112,9 +117,9 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 
 	err := fmt.Errorf("a new host needs %s, which backup %s does not include", strings.Join(keys, " and "), v.Backup.ID)
 	if isTrial {
-		return fail.WithHint(err, installer.KeepKeys)
+		return fail.WithHint(err, "%s", installer.KeepKeys)
 	}
 	return fail.WithHint(err,
 		"on each new host, add the key to the --encryption-provider-config file of kube-apiserver. "+
-			"The file must have the same path as on the old hosts\n%sFILE", otherBackupHint)
+			"The file must have the same path as on the old hosts\n%s", otherBackupHint("FILE"))
 }

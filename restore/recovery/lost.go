@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/ipaddress"
@@ -92,12 +93,12 @@ func (v *View) CheckNotLost() error {
 	}
 
 	err := fail.Unsafef("the cluster has lost writes: it has %s, and lacks some of %s", s.state.describe(), v.Stored())
-	keep := "etcdha snapshot save, and then etcdha snapshot accept ID"
+	keep := advice.Hintf("%s, and then %s", advice.Command("etcdha snapshot save"), advice.Command("etcdha snapshot accept ID"))
 	if len(v.serving()) > len(s.hosts) && len(s.hosts) > 0 { // other hosts serve other clusters
-		keep = "on " + s.hosts[0].Name + ", " + keep
+		keep = advice.Hintf("on %s, %s", s.hosts[0].Name, keep)
 	}
 	if s.mode != modeServing {
-		keep = "run etcdha host start etcd on " + names(s.hosts) + ", then " + keep
+		keep = advice.Hintf("run %s on %s, then %s", advice.Command("etcdha host start etcd"), names(s.hosts), keep)
 	}
 
 	switch {
@@ -107,7 +108,8 @@ func (v *View) CheckNotLost() error {
 			v.ReplaceFlag())
 	case lost.LacksKubeSystem:
 		return fail.WithHint(fail.Unsafef("the cluster has lost its data: it lacks the namespace kube-system of backup %s", b.ID),
-			"to go back to that backup, add: --at %s\nfor a later moment before the loss, add --at TIME; see etcdha snapshot log", b.ID)
+			"to go back to that backup, add: --at %s\nfor a later moment before the loss, add --at TIME; see %s",
+			b.ID, advice.Command("etcdha snapshot log"))
 	}
 	return fail.WithHint(err, "to get them back and undo what was written since, add: --at %s\nto keep the present data: %s",
 		cmp.Or(b.End, b.ID), keep)

@@ -18,7 +18,7 @@ func withHint(err error) string {
 	if err == nil {
 		return ""
 	}
-	return err.Error() + "\n" + fail.Hint(err)
+	return err.Error() + "\n" + fail.Hint(err).Text
 }
 
 // wantRefusal checks that an error or its hint has a text. If the text is "", there must be no error.

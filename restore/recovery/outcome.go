@@ -42,8 +42,9 @@ func (v *View) LeftOut() (all []error) {
 
 // A Task is a follow-up action that the operator must take after the recovery.
 type Task struct {
-	Why, Command string
-	NeedsStore   bool
+	Why        string
+	Command    advice.Command
+	NeedsStore bool
 }
 
 // Tasks returns the follow-up actions for the operator. Call it only when no step is left.
@@ -61,7 +62,7 @@ func (v *View) Tasks() (all []Task) {
 
 	if dropped := v.where(func(h *Host) bool { return v.wasDropped(h, &s) }); len(dropped) > 0 && len(s.state.Members) == 1 {
 		all = append(all, Task{"The cluster has only one member, and no longer lists " + names(dropped) + ". To add them again",
-			"etcdha recover" + HostsFlag(slices.Concat(s.hosts, dropped)), true})
+			advice.Command("etcdha recover" + HostsFlag(slices.Concat(s.hosts, dropped))), true})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.wasDropped(h, &s) && len(s.state.Members) > 1 }) {
 		all = append(all, h.cleanUp(&s))
@@ -71,11 +72,11 @@ func (v *View) Tasks() (all []Task) {
 		all = append(all, Task{
 			Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
 				"Wait until etcd has exited, then run",
-			Command: "etcdha recover"})
+			Command: advice.Command("etcdha recover")})
 	}
 
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
-		join := "kubeadm join --control-plane ..."
+		join := advice.Command("kubeadm join --control-plane ...")
 		if s.hasNodes() {
 			join = advice.Nodes.Add(h.Destination)
 		}
@@ -117,7 +118,7 @@ func (v *View) missingTasks(s *source) (all []Task) {
 		case hasLeft && len(v.Target) > 0:
 		default:
 			hosts := text.Quote(cmp.Or(first(s.hosts), v.Hosts[0]).Destination + "," + u.Addresses[0])
-			all = append(all, Task{"When " + u.Label() + " is back", "etcdha recover --hosts " + hosts, true})
+			all = append(all, Task{"When " + u.Label() + " is back", advice.Command("etcdha recover --hosts " + hosts), true})
 		}
 	}
 	return slices.Concat(all, s.successorTasks(lost), v.apiServerTasks(s, lost))
@@ -168,7 +169,7 @@ func (v *View) apiServerTasks(s *source, lost []*Unreachable) []Task {
 	if !s.hasNodes() {
 		why = "kube-apiserver also ran on " + labels(lost) + ". Set it up on the new hosts, with the installer of your cluster.\n" + why
 	}
-	return []Task{{Why: why, Command: "etcdha loadbalancer --render haproxy"}}
+	return []Task{{Why: why, Command: advice.Command("etcdha loadbalancer --render haproxy")}}
 }
 
 func labels(hosts []*Unreachable) string {
@@ -204,30 +205,30 @@ func (h *Host) cleanUp(s *source) Task {
 
 // saveByHand returns a backup command for the operator, with the flags needed to match the encryption, signing and host
 // files of the old backups.
-func (v *View) saveByHand() string {
-	line := "etcdha snapshot save"
+func (v *View) saveByHand() advice.Command {
 	if v.hasFile() {
-		return line + " FILE"
+		return advice.Command("etcdha snapshot save FILE")
 	}
 	if v.Backup == nil && v.StoresAreImplied {
-		return line
+		return advice.Command("etcdha snapshot save")
 	}
 	if v.Backup == nil {
-		return line + " --store URL"
+		return advice.Command("etcdha snapshot save --store URL")
 	}
 
+	var flags string
 	if v.needsEncryption() && !v.ConfigEncrypts {
-		line += " --encrypt-to KEY"
+		flags += " --encrypt-to KEY"
 	}
 	if !v.ConfigEncrypts {
 		for _, name := range v.WithFiles {
-			line += " --with-files " + text.Quote(name)
+			flags += " --with-files " + text.Quote(name)
 		}
 	}
 	if v.LacksSignKey {
-		line += " --sign-key FILE"
+		flags += " --sign-key FILE"
 	}
-	return line
+	return advice.Command("etcdha snapshot save" + flags)
 }
 
 // Loss returns the moment after which the restore may have lost writes, or nil if no writes were lost. This includes a

@@ -75,7 +75,7 @@ func TestTasksLeadBackToAllVoters(t *testing.T) {
 
 		var commands []string
 		for _, task := range v.Tasks() {
-			commands = append(commands, task.Command)
+			commands = append(commands, string(task.Command))
 		}
 		expect.Equal(t, name, commands, c.want)
 	}

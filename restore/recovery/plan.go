@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -78,18 +79,20 @@ func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
 		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s: that would need a backup, but %w",
 			names(s.hosts), ErrNoData),
-			"specify the backup store with --store URL, or a snapshot file: etcdha recover FILE\nor %s", salvageHint(s.hosts[0]))
+			"specify the backup store with --store URL, or a snapshot file: %s\nor %s", recoverFile, salvageHint(s.hosts[0]))
 	}
 
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
 		"specify the backup store with --store URL, and all control-plane hosts with --hosts cp1,cp2,cp3\n"+
-			"if you have a snapshot file: etcdha recover FILE")
+			"if you have a snapshot file: %s", recoverFile)
 }
 
+const recoverFile advice.Command = "etcdha recover FILE"
+
 // salvageHint returns the hint for damaged data from which no consistent state can be recovered.
-func salvageHint(h *Host) string {
-	return fmt.Sprintf("salvage the remaining data on %s (see docs/salvage.md): etcdha restore salvage %s --accept-missing --out salvaged.db",
-		h.Name, text.Quote(h.Etcd.DataDir))
+func salvageHint(h *Host) advice.Hint {
+	return advice.Hintf("salvage the remaining data on %s (see docs/salvage.md): %s",
+		h.Name, advice.Commandf("etcdha restore salvage %s --accept-missing --out salvaged.db", text.Quote(h.Etcd.DataDir)))
 }
 
 // checkAllSeen returns an error if etcdha cannot inspect an etcd that may be serving clients or may hold the cluster's
@@ -161,7 +164,7 @@ func (v *View) restore(s *source) (*Step, error) {
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
 		return fail.WithHint(errors.New("this recovery has already restored the data, but the restored data is now missing or damaged"),
-			"to see the current state of the hosts: etcdha recover --dry-run")
+			"to see the current state of the hosts: %s", advice.Command("etcdha recover --dry-run"))
 	}
 
 	err := v.checkAllSeen()

@@ -241,7 +241,8 @@ func TestPartialSalvageIsOfferedBesideTheBackup(t *testing.T) {
 	v.Salvage = v.SalvageDue()
 	v.Salvage.Err = fail.ErrVerification
 	faults := v.Faults()
-	if hint := fail.Hint(faults[len(faults)-1]); !regexp.MustCompile(`etcdha restore salvage \S+ --accept-missing --out`).MatchString(hint) {
+	hint := fail.Hint(faults[len(faults)-1]).Text
+	if !regexp.MustCompile(`etcdha restore salvage \S+ --accept-missing --out`).MatchString(hint) {
 		t.Errorf("%v: hint %q", faults, hint)
 	}
 }

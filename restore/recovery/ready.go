@@ -35,7 +35,7 @@ func (v *View) Obstacles() (all []error) {
 
 	if v.Backup == nil {
 		h := v.BestInformed()
-		all = append(all, fail.WithHint(errors.New("no host can read a backup: "+h.BackupErr), "%s", h.BackupHint))
+		all = append(all, fail.WithHint(errors.New("no host can read a backup: "+h.BackupErr), "%s", h.BackupAdvice()))
 	} else if v.lacksBackup(&s) {
 		all = append(all, fail.WithHint(fmt.Errorf(
 			"the newest backup, %s, was taken before this cluster was restored, or it belongs to a separately restored copy of the cluster",

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/unfinished"
@@ -341,7 +342,7 @@ func (v *View) rollbackTasks() (all []Task) {
 	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Unmarked && h.Kubeadm.Kubelet && h.APIServer.File != "" }) {
 		all = append(all, Task{
 			Why:     h.Name + " was not a control-plane Node at the restored time. To make it one again, run on that host",
-			Command: "systemctl restart kubelet && kubeadm init phase mark-control-plane && etcdha host annotate-node",
+			Command: advice.Command("systemctl restart kubelet && kubeadm init phase mark-control-plane && etcdha host annotate-node"),
 		})
 	}
 	return all

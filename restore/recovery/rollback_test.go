@@ -185,7 +185,7 @@ func TestReplacedDataDoNotComeBackUnasked(t *testing.T) {
 	_, err := m.goBack(t.Context(), Rollback{At: "noon"})
 	expect.NoError(t, err)
 	m.view.Hosts[0].Etcd.Data, m.view.Hosts[0].Etcd.Serving = nil, nil
-	if _, err := m.recover(t.Context()); !strings.Contains(fail.Hint(err), "roll back again with --at noon") {
+	if _, err := m.recover(t.Context()); !strings.Contains(fail.Hint(err).Text, "roll back again with --at noon") {
 		t.Fatal(err)
 	}
 	_, err = m.goBack(t.Context(), Rollback{At: "noon"})

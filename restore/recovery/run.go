@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 )
@@ -288,7 +289,8 @@ func (r *Recovery) tolerateFailure(k Kind, h *Host, err error) bool {
 		return true
 	case k == StartEtcd && r.failed[h.Destination] == nil: // the other members may still form a quorum
 		r.failed[h.Destination] = fail.WithHint(err,
-			"the member's data is intact, so a restore would not help; check the log on its host: etcdha host log etcd")
+			"the member's data is intact, so a restore would not help; check the log on its host: %s",
+			advice.Command("etcdha host log etcd"))
 		return true
 	case slices.Contains([]Kind{Join, Resume, Rejoin}, k) && !errors.Is(err, context.Canceled): // the other hosts may still join
 		r.failed[h.Destination] = err
@@ -345,10 +347,11 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 // withLogs appends the last log lines of etcd or kube-apiserver to err, depending on the kind of step.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
 	program := "etcd"
-	hint := "cannot check a member's data while etcd is running: run etcdha host stop etcd on its host, and repeat the command"
+	hint := advice.Hintf("cannot check a member's data while etcd is running: run %s on its host, and repeat the command",
+		advice.Command("etcdha host stop etcd"))
 	if k == AwaitAPIServer || k == StartAPIServer {
 		program = "apiserver"
-		hint = "to see more of the log, run on its host: etcdha host log apiserver"
+		hint = advice.Hintf("to see more of the log, run on its host: %s", advice.Command("etcdha host log apiserver"))
 	}
 
 	for _, h := range hosts {

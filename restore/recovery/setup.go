@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -111,10 +112,10 @@ func (b *Backup) errWithoutKeys(h *Host, s *State) error {
 	}
 	err := fail.Unsafef("%s lacks the cluster's CAs, and %s", h.Name, why)
 
-	hint := "copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts"
+	hint := advice.Prose("copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts")
 	if c.KeysIn != "" {
-		hint = "an earlier backup has host files. Unless the CAs were replaced since, run on each new host, " +
-			"with the same --store and --identity: etcdha restore files " + c.KeysIn + " --apply"
+		hint = advice.Hintf("an earlier backup has host files. Unless the CAs were replaced since, run on each new host, "+
+			"with the same --store and --identity: %s", advice.Commandf("etcdha restore files %s --apply", c.KeysIn))
 	}
 	return fail.WithHint(err,
 		"%s\nif the certificatesDir is not %s, also create %[2]s as a link to the certificatesDir, because etcdha looks for the CAs there",

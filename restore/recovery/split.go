@@ -1,10 +1,10 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -71,12 +71,12 @@ func (v *View) splitError(what string, stopped *Host) error {
 
 	slices.Sort(clusters)
 	flags := HostsFlag(v.Hosts) + " --replace " + strings.Join(slices.Compact(clusters), ",")
-	hint := "to keep the data of one host that serves, and lose what only the others have, run on that host:\n" +
-		"  ETCDHA_STORE= etcdha snapshot save kept.db && etcdha recover kept.db" + flags
+	hint := advice.Hintf("to keep the data of one host that serves, and lose what only the others have, run on that host:\n  %s",
+		advice.Command("ETCDHA_STORE= etcdha snapshot save kept.db && etcdha recover kept.db"+flags))
 	if stopped != nil {
-		hint += fmt.Sprintf("\nto keep the data of %s, and lose what only the others have, run there:\n"+
-			"  etcdha host stop etcd && etcdha restore salvage %s --out kept.db && etcdha recover kept.db%s",
-			stopped.Name, text.Quote(stopped.Etcd.DataDir), flags)
+		salvage := advice.Commandf("etcdha host stop etcd && etcdha restore salvage %s --out kept.db && etcdha recover kept.db%s",
+			text.Quote(stopped.Etcd.DataDir), flags)
+		hint = advice.Hintf("%s\nto keep the data of %s, and lose what only the others have, run there:\n  %s", hint, stopped.Name, salvage)
 	}
 
 	return fail.WithHint(fail.Unsafef("%s", what), "%s\n%s", hint, v.restoreHint(flags))
@@ -108,14 +108,14 @@ func (v *View) wasDropped(h *Host, s *source) bool {
 }
 
 // restoreHint returns a hint with the command that restores the backup on all hosts. The hint says which writes are lost.
-func (v *View) restoreHint(flags string) string {
-	const format = "to restore %s, and lose what was written on every host since:\n  %setcdha recover %s%s"
+func (v *View) restoreHint(flags string) advice.Hint {
+	const format = "to restore %s, and lose what was written on every host since:\n  %s"
 	switch {
 	case v.hasFile():
-		return fmt.Sprintf(format, v.Stored(), "", text.Quote(v.Backup.ID), flags)
+		return advice.Hintf(format, v.Stored(), advice.Command("etcdha recover "+text.Quote(v.Backup.ID)+flags))
 	case v.Backup != nil:
 		get := etcdha("snapshot get", slices.Insert(v.BackupArgs(), 1, "backup.db")...)
-		return fmt.Sprintf(format, v.Stored(), get.String()+" && ", "backup.db", flags)
+		return advice.Hintf(format, v.Stored(), advice.Commandf("%s && etcdha recover backup.db%s", get, flags))
 	}
-	return fmt.Sprintf(format, "a snapshot file", "", "FILE", flags)
+	return advice.Hintf(format, "a snapshot file", advice.Command("etcdha recover FILE"+flags))
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -126,7 +127,8 @@ func (s *Step) timedOut(limit time.Duration) error {
 	}
 
 	if s.lackedKeys != nil {
-		return fail.WithHint(err, "%s\nthen run etcdha host restart apiserver there, and repeat the command", fail.Hint(s.lackedKeys))
+		return fail.WithHint(err, "%s\nthen run %s there, and repeat the command",
+			fail.Hint(s.lackedKeys), advice.Command("etcdha host restart apiserver"))
 	}
 	return err
 }

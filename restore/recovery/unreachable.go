@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -95,7 +96,7 @@ func (v *View) isGivenUp(u *Unreachable) bool {
 func (u *Unreachable) refusal(because string) error {
 	return fail.WithHint(fail.Unsafef("etcd on %s %s, but etcdha cannot inspect it, because etcdha is not logged in to that host: %v",
 		u.Label(), because, u.Err),
-		"%s", cmp.Or(fail.Hint(u.Err), "repeat the command once you can log in to that host"))
+		"%s", fail.Hint(u.Err).Or(advice.Prose("repeat the command once you can log in to that host")))
 }
 
 // missing returns the unreachable hosts that may belong to the cluster now.

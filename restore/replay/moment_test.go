@@ -250,7 +250,7 @@ func TestDamageInTheLogNamesTheNewestVerifiableMoment(t *testing.T) {
 			_, err := l.build(m)
 
 			expect.ErrorIs(t, err, fail.ErrVerification)
-			expect.Equal(t, "hint", fail.Hint(err), "the newest verifiable moment is --rev 5")
+			expect.Equal(t, "hint", fail.Hint(err).Text, "the newest verifiable moment is --rev 5")
 		})
 	}
 }

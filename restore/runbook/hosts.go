@@ -56,8 +56,9 @@ func (c *Cluster) hostsLost() Disaster {
 				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml", "etcdha host annotate-node"},
 			},
 			{
-				Note: "This prints the join command for the other hosts. With ssh, one line does both steps: " + advice.Nodes.Add(advice.NewHost),
-				On:   FirstNew, Commands: []string{printJoin},
+				Note: "This prints the join command for the other hosts. With ssh, one line does both steps: " +
+					string(advice.Nodes.Add(advice.NewHost)),
+				On: FirstNew, Commands: []string{printJoin},
 			},
 			{
 				Note: "Each join adds an etcd member. Add --apiserver-bind-port if the bindPort in kubeadm.yaml is not 6443. " +
@@ -106,7 +107,8 @@ func (c *Cluster) withService(d Disaster) Disaster {
 }
 
 // printJoin is a shell command that prints the "kubeadm join" command for a new control-plane node.
-const printJoin = `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml | tail -n 1)"`
+const printJoin = `kubeadm token create --print-join-command --certificate-key ` +
+	`"$(kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml | tail -n 1)"`
 
 // kubeadmConfig returns the command that writes kubeadm.yaml. The arguments must already be quoted for the shell.
 func kubeadmConfig(arguments ...string) string {

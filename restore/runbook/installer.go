@@ -26,7 +26,7 @@ func (c *Cluster) installerDisasters() []Disaster {
 	if len(c.Members) > 2 {
 		all = append(all, Disaster{
 			Title: "A member is lost, but the others are working",
-			When:  "First remove the lost member from the cluster. Note: " + escape(c.Installer.Members) + ".",
+			When:  "First remove the lost member from the cluster. Note: " + escape(c.Installer.Members.Text) + ".",
 			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.Rejoin)}},
 		})
 	}
@@ -51,7 +51,7 @@ func (c *Cluster) installerDataLost() Disaster {
 	d := Disaster{
 		Title: "All data are lost",
 		When: "Everything after the newest moment in the store is lost. To restore an earlier moment, add --at TIME to snapshot get. " +
-			ifRefused + " On new hosts, first install " + c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain + ".",
+			ifRefused + " On new hosts, first install " + c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain.Text + ".",
 	}
 
 	ofLineage := ` --cluster="$LINEAGE"` + c.storeFlags

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/filelock"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -64,7 +65,7 @@ func openMember(dir, walDir string) (*Member, error) {
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			m.close()
 			return nil, fail.WithHint(fail.Unsafef("%s is in use by a running etcd", dir),
-				"stop that etcd first; if it must keep running, save its data with: etcdha snapshot save --emergency FILE")
+				"stop that etcd first; if it must keep running, save its data with: %s", advice.Command("etcdha snapshot save --emergency FILE"))
 		}
 	}
 

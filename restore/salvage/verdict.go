@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -224,11 +225,12 @@ func (p *Plan) Err() error {
 			dirs += " " + text.Quote(m.Dir)
 		}
 		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s: %w", p.Members[0].Dir, p.doubtErr()),
-			"another member or a backup may have an intact copy; to make a snapshot without the data that looks damaged:\n"+
-				"etcdha restore salvage%s --accept-missing --out salvaged.db", dirs)
+			"another member or a backup may have an intact copy; to make a snapshot without the data that looks damaged:\n%s",
+			advice.Commandf("etcdha restore salvage%s --accept-missing --out salvaged.db", dirs))
 	case p.Verdict == Partial && !p.acceptsPartial:
 		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s", p.Members[0].Dir),
-			"run etcdha restore salvage with more data directories, a snapshot file or a store; or accept the loss with --accept-missing")
+			"run %s with more data directories, a snapshot file or a store; or accept the loss with --accept-missing",
+			advice.Command("etcdha restore salvage"))
 	}
 	return nil
 }

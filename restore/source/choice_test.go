@@ -104,7 +104,7 @@ func checkChoices(t *testing.T, cases []choiceCase) {
 			case err == nil:
 				expect.Equal(t, "choice", describe(c.query, choice), c.want)
 			case wantsError:
-				expect.Contains(t, err.Error()+"\n"+fail.Hint(err), part)
+				expect.Contains(t, err.Error()+"\n"+fail.Hint(err).Text, part)
 			default:
 				t.Errorf("got the error %v, want %s", err, c.want)
 			}

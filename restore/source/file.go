@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
@@ -61,8 +62,8 @@ func fromFile(s *file, identities func() (*seal.Identities, error), now func() t
 func (s *Source) IsObject() bool { return s.file != nil && s.file.download != nil }
 
 // CopyHint tells the user how to download an object to a file, for use with a program that cannot read from a bucket.
-func CopyHint(url string) string {
-	return "first copy the object to this host: etcdha snapshot get " + text.Quote(url) + " FILE"
+func CopyHint(url string) advice.Hint {
+	return advice.Hintf("first copy the object to this host: %s", advice.Commandf("etcdha snapshot get %s FILE", text.Quote(url)))
 }
 
 // openFile gives access to the raw bytes of a snapshot file, without unpacking them.
@@ -125,7 +126,7 @@ func (s *file) checkLineEnds(f openFile) error {
 // withCopyHint extends the hint of err if the snapshot is an object in a bucket. The existing hint tells the user to unpack
 // or repair the file, so withCopyHint puts the command that downloads the object in front of it.
 func (s *file) withCopyHint(err error) error {
-	hasAdvice := errors.Is(err, fail.ErrVerification) && fail.Hint(err) != ""
+	hasAdvice := errors.Is(err, fail.ErrVerification) && !fail.Hint(err).IsZero()
 	if s.download == nil || !hasAdvice {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -105,7 +106,7 @@ func (p LatestPolicy) checkNewest(ctx context.Context, choice *Choice) (found Am
 		if found.IsRenamed || p.Final {
 			found.OtherName = p.newestUnder(ctx, other)
 		} else {
-			WarnOfOtherName(p.Log, other, "to use them, add")
+			WarnOfOtherName(p.Log, other, advice.Hintf("to use them, add %s", other.Flag()))
 		}
 	}
 

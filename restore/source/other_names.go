@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -40,11 +41,13 @@ func FindOtherName(ctx context.Context, log *slog.Logger, catalog *snapshot.Cata
 	return other
 }
 
-// WarnOfOtherName warns that the command ignores the backups under another name. The warning's hint consists of the
-// advice argument, followed by the --cluster flag that selects that name.
-func WarnOfOtherName(log *slog.Logger, other *OtherName, advice string) {
+// Flag returns the --cluster flag that selects the other name.
+func (o *OtherName) Flag() string { return "--cluster " + text.Quote(o.Name) }
+
+// WarnOfOtherName warns that the command ignores the backups under another name. The hint should contain [OtherName.Flag].
+func WarnOfOtherName(log *slog.Logger, other *OtherName, hint advice.Hint) {
 	log.Warn("ignoring newer backups under the name "+other.Name+", which come from this cluster or a copy of it",
-		"newest", other.Newest.ID, "hint", advice+" --cluster "+text.Quote(other.Name))
+		"newest", other.Newest.ID, "hint", hint)
 }
 
 func findOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (first *OtherName, _ error) {

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot"
@@ -111,7 +111,7 @@ func (s *SalvageSources) Snapshots(ctx context.Context, cluster uint64) iter.Seq
 			opened.Name = "backup " + b.Name
 			if err != nil {
 				s.Log.Warn("skipping a backup that cannot be used", "error", err,
-					"hint", cmp.Or(fail.Hint(err), "if the backup is encrypted, pass its private key with --identity FILE"))
+					"hint", fail.Hint(err).Or(advice.Prose("if the backup is encrypted, pass its private key with --identity FILE")))
 			} else if !yield(opened) {
 				return
 			}

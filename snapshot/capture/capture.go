@@ -192,7 +192,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 func (c *capture) reportFailure(err error) {
 	if c.status.Err == nil || c.status.Err.Error() != err.Error() {
 		attributes := []any{"store", c.Catalog.Store.String(), "error", err}
-		if hint := fail.Hint(err); hint != "" {
+		if hint := fail.Hint(err); !hint.IsZero() {
 			attributes = append(attributes, "hint", hint)
 		}
 		c.Log.Warn("the capture was interrupted, retrying", attributes...)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -47,25 +48,25 @@ func (u *unpacker) withUnpackHint(err error, members ...string) error {
 	file := text.Quote(name)
 	unpacked := text.Quote(path.Base(name) + ".unpacked")
 
-	command := func(last ...string) string {
+	line := func(last ...string) advice.Hint {
 		pipeline := slices.Concat(u.filters, last)
 		if !u.isZip {
 			pipeline[0] += " <" + file
 		}
-		return "  (umask 077 && " + strings.Join(pipeline, " | ") + " >" + unpacked + ")"
+		return advice.Hintf("  %s", advice.Commandf("(umask 077 && %s >%s)", strings.Join(pipeline, " | "), unpacked))
 	}
 
-	var commands []string
+	var lines []advice.Hint
 	for _, member := range members {
 		if u.isZip {
-			commands = append(commands, command("unzip -p "+file+" "+text.Quote(member)))
+			lines = append(lines, line("unzip -p "+file+" "+text.Quote(member)))
 		} else {
-			commands = append(commands, command("tar -xOf - -- "+text.Quote(member)))
+			lines = append(lines, line("tar -xOf - -- "+text.Quote(member)))
 		}
 	}
 	if len(members) == 0 {
-		commands = []string{command()}
+		lines = []advice.Hint{line()}
 	}
 
-	return fail.WithHint(err, "unpack the snapshot that you want, and repeat the command with %s:\n%s", unpacked, strings.Join(commands, "\n"))
+	return fail.WithHint(err, "unpack the snapshot that you want, and repeat the command with %s:\n%s", unpacked, advice.Lines(lines...))
 }

@@ -44,7 +44,7 @@ func TestLimitsOfArchives(t *testing.T) {
 			_, err := unpack(test.file, nil)
 			expect.ErrorIs(t, err, fail.ErrVerification)
 			expect.Contains(t, err, test.text)
-			if fail.Hint(err) == "" {
+			if fail.Hint(err).IsZero() {
 				t.Errorf("the error %v has no hint", err)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"io"
 	"path"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -40,9 +41,9 @@ func CheckLineEnds(r io.ReaderAt, size int64, name string) error {
 	repaired := text.Quote(path.Base(name) + ".repaired")
 	return fail.WithHint(fail.Verificationf("a terminal has changed the line ends of the file from LF to CR LF"),
 		"copy the file again without a terminal: omit -t from kubectl exec, docker exec or ssh\n"+
-			"or undo the change, and let the digest prove the result:\n"+
-			"  (umask 077 && perl -pe 's/\\r\\n/\\n/' <%s >%s)\n"+
-			"  etcdha snapshot verify %[2]s", text.Quote(name), repaired)
+			"or undo the change, and let the digest prove the result:\n  %s\n  %s",
+		advice.Commandf(`(umask 077 && perl -pe 's/\r\n/\n/' <%s >%s)`, text.Quote(name), repaired),
+		advice.Command("etcdha snapshot verify "+repaired))
 }
 
 // countAddedCRs returns the number of LFs in a binary file if each of them follows a CR, and 0 otherwise. It returns 0 for text,

@@ -30,12 +30,9 @@ var table = []struct {
 	{VerifySample, Traits{Deadline: 6 * time.Hour, CronJob: true}},
 	{Verify, Traits{Deadline: 24 * time.Hour, CronJob: true}},
 	{Rehearse, Traits{Deadline: 12 * time.Hour, CronJob: true}},
-	{Prune, Traits{Deadline: time.Hour, NeedsLock: true, CronJob: true,
-		ByHand: "run etcdha snapshot prune to prune now (add your store flags)"}},
-	{Defrag, Traits{Deadline: 2 * time.Hour, NeedsLock: true, Exclusive: true, CronJob: true,
-		ByHand: "run etcdha member defrag to defragment now (add your connection flags)"}},
-	{Health, Traits{Deadline: time.Minute, Urgent: true, Watch: true,
-		ByHand: "run etcdha member status to check the members now (add your connection flags)"}},
+	{Prune, Traits{Deadline: time.Hour, NeedsLock: true, CronJob: true}},
+	{Defrag, Traits{Deadline: 2 * time.Hour, NeedsLock: true, Exclusive: true, CronJob: true}},
+	{Health, Traits{Deadline: time.Minute, Urgent: true, Watch: true}},
 	{Audit, Traits{Deadline: 10 * time.Minute, CronJob: true}},
 	{VerifyForeign, Traits{Deadline: 2 * time.Hour}},
 }
@@ -63,10 +60,6 @@ type Traits struct {
 
 	// CronJob is true if the job can run as a Kubernetes CronJob. It is false for Watch jobs, and for verify-foreign.
 	CronJob bool
-
-	// ByHand is a hint that tells the user how to do the job's work manually while a daemon is running. It is empty if
-	// "etcdha daemon --once" can be used.
-	ByHand string
 }
 
 // All lists the names of all jobs, in display order.

@@ -3,6 +3,7 @@ package statustest
 import (
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -42,8 +43,8 @@ func loss(of string, costs ...string) status.AuditLoss {
 // auditFailed makes the last audit of c fail, with findings of each severity.
 func auditFailed(c *status.Cluster) {
 	job := c.Job("audit")
-	const text, remedy = "kubelet on worker-2 uses https://10.0.0.11:6443, which reaches only the apiserver on cp-1",
-		"in /etc/kubernetes/kubelet.conf: server: https://k8s-api.example.com:6443"
+	const text = "kubelet on worker-2 uses https://10.0.0.11:6443, which reaches only the apiserver on cp-1"
+	const remedy = "in /etc/kubernetes/kubelet.conf: server: https://k8s-api.example.com:6443"
 	failed(job, status.KindOther, text+" (and 1 other failed check)", remedy)
 
 	found := func(id string, f ...status.AuditFinding) {
@@ -57,6 +58,7 @@ func auditFailed(c *status.Cluster) {
 	found("api-endpoint", status.AuditFinding{Verdict: "fail", Text: text, Remedy: remedy})
 	found("backup-rehearsed", status.AuditFinding{
 		Verdict: "fail", Text: "no backup was ever rehearsed", Remedy: "etcdha restore rehearse latest",
+		Commands: []advice.Command{"etcdha restore rehearse latest"},
 	})
 	found("backup-locked", status.AuditFinding{Verdict: "warn", Text: "no lock is seen on the newest backup in s3://backups/etcd",
 		Remedy: "add to the store URL: lock-mode=COMPLIANCE&lock-for=30d"})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
 )
@@ -110,15 +111,15 @@ var Situations = []Situation{
 		c.Findings = []status.Finding{
 			{Severity: "warning", Code: "quorum-at-limit", Involves: "m2",
 				Text:   "etcd member m2 is down. One more failure will stop the cluster",
-				Remedy: "run on a host of the cluster: etcdha recover"},
+				Remedy: advice.Hintf("run on a host of the cluster: %s", advice.Command("etcdha recover"))},
 			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused",
-				Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
+				Remedy: advice.Hintf("start it, or: %s", advice.ByHand.Replace("m2"))},
 		}
 	}},
 	{"one voter", status.Safe, "stops if its only voter fails", func(c *status.Cluster) {
 		c.Members, c.Margin = Members(1), 0
 		c.Findings = []status.Finding{{Severity: "notice", Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
-			Remedy: "etcdha member add HOST --ssh"}}
+			Remedy: advice.Hosts.Add(advice.NewHost).Hint()}}
 	}},
 	{"quorum lost", status.Danger, "saved an emergency backup from m1", func(c *status.Cluster) {
 		c.Quorum, c.Margin, c.Members[0].Leader = false, -1, false
@@ -133,10 +134,12 @@ var Situations = []Situation{
 		eachStore(c, func(s *status.Store) { s.Backups = append(s.Backups, saved) })
 		c.Emergency = &status.Emergency{Member: "m1", Since: Now.Add(-12 * time.Minute), Backup: saved.ID}
 		c.Findings = []status.Finding{{Severity: "critical", Code: "quorum-lost", Member: "m1",
-			Text:   "quorum is lost: too few of 3 voters reach each other. These can be recovered from, newest first: m1 (term 7, index 912345)",
-			Remedy: "1. save what the survivors have\n2. start the members that are down\n3. if a majority is gone for good, restore"}}
+			Text: "quorum is lost: too few of 3 voters reach each other. These can be recovered from, newest first: m1 (term 7, index 912345)",
+			Remedy: advice.Prose("1. save what the survivors have\n2. start the members that are down\n" +
+				"3. if a majority is gone for good, restore")}}
 		c.Troubles = append([]status.Trouble{{Time: Now.Add(-11 * time.Minute), What: "emergency",
-			Err: "m1 reports no leader for 60 s: its state was saved", Hint: "bring members back until a majority runs"}}, c.Troubles...)
+			Err:  "m1 reports no leader for 60 s: its state was saved",
+			Hint: advice.Prose("bring members back until a majority runs")}}, c.Troubles...)
 	}},
 	{"cut off", status.Danger, "m1 has had no leader for 12 minutes, and its data has not been backed up yet", func(c *status.Cluster) {
 		c.Emergency = &status.Emergency{Member: "m1", Since: Now.Add(-12 * time.Minute)}
@@ -144,7 +147,7 @@ var Situations = []Situation{
 	{"two clusters", status.Danger, "https://10.0.0.13:2379 is of another cluster", func(c *status.Cluster) {
 		c.Findings = []status.Finding{{Severity: "critical", Code: "other-cluster",
 			Text:   "https://10.0.0.13:2379 is of another cluster, 8d1e2f3a4b5c6d7e",
-			Remedy: "a member that began a cluster of its own has to be replaced"}}
+			Remedy: advice.Prose("a member that began a cluster of its own has to be replaced")}}
 	}},
 	{"data lost", status.Danger, "the cluster has lost its data: m1 has revision 812, but backup", func(c *status.Cluster) {
 		newest := c.Latest(status.Listed)
@@ -159,7 +162,7 @@ var Situations = []Situation{
 	}},
 	{"unreachable", status.Danger, "the members cannot be checked: dial 10.0.0.11:2379", func(c *status.Cluster) {
 		c.Members, c.Quorum, c.Margin = nil, false, 0
-		c.Err, c.Hint = "dial 10.0.0.11:2379: no route to host", "is the network of the members reachable from here?"
+		c.Err, c.Hint = "dial 10.0.0.11:2379: no route to host", advice.Prose("is the network of the members reachable from here?")
 	}},
 	{"stale", status.Danger, "the members were last checked 20 minutes ago", func(c *status.Cluster) {
 		c.Observed = Now.Add(-20 * time.Minute)
@@ -202,7 +205,7 @@ var Situations = []Situation{
 		failed(c.Job(jobname.Verify), "deadline", "the deadline of 24h has passed", "")
 	}},
 	{"one store down", status.Warning, "the store s3 cannot be read", func(c *status.Cluster) {
-		c.Stores[0].Err, c.Stores[0].Hint = "list: 503 Service Unavailable", ""
+		c.Stores[0].Err, c.Stores[0].Hint = "list: 503 Service Unavailable", advice.Hint{}
 	}},
 	{"tampering", status.Danger, "in the store s3, 2 locked backups were deleted", func(c *status.Cluster) {
 		c.Stores[0].Tampering = status.Tampering{Searched: true, Backups: 2, What: "2 locked backups were deleted"}
@@ -274,7 +277,7 @@ var Situations = []Situation{
 			captured(c)
 			c.Stores[0].Log.Period, c.Stores[0].History = status.Period{}, History(c.Stores[0].Backups)
 			c.Captures[0] = status.Capture{Store: "s3", Refused: true,
-				Hint: "capture to a second store without a lock, which gets the backups as well",
+				Hint: advice.Prose("capture to a second store without a lock, which gets the backups as well"),
 				Err:  "s3://backups/etcd locks its objects without keeping versions, so that segments could not be merged"}
 		}},
 	{"capture with a hole", status.Safe, "can restore to 1 second ago", captureWithAHole},

@@ -16,6 +16,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
@@ -67,7 +68,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		key, err := container.NewSharedKeyCredential(l.account, strings.Trim(l.credentials[byKey], `"' `))
 		if err != nil {
 			return nil, fail.WithHint(fail.Usagef("the account key is not valid base64"),
-				"to print the key, run: az storage account keys list")
+				"to print the key, run: %s", advice.Command("az storage account keys list"))
 		}
 		return container.NewClientWithSharedKeyCredential(containerURL, key, o)
 	case bySAS:

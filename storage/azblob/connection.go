@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -39,7 +40,8 @@ func parseConnection(text string) (connection, error) {
 	invalid := c.account != "" && !accountName.MatchString(c.account)
 	if missing || invalid {
 		return connection{}, fail.WithHint(fail.Usagef("the connection string has no valid AccountName or BlobEndpoint"),
-			"get the string from az storage account show-connection-string, and quote it in the shell, because it contains semicolons")
+			"get the string from %s, and quote it in the shell, because it contains semicolons",
+			advice.Command("az storage account show-connection-string"))
 	}
 
 	if c.endpoint == "" {

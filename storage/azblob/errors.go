@@ -18,6 +18,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
@@ -77,23 +78,23 @@ func isPermanent(err error) bool {
 	return hasExpired || slices.Contains(wrongSetupCodes, code(err)) || bucket.IsMisconfigured(err)
 }
 
-func explain(err error) (text, hint string) {
+func explain(err error) (text string, hint advice.Hint) {
 	if e, ok := errors.AsType[expiredError](err); ok {
-		return e.Error(), "create a new SAS: az storage container generate-sas"
+		return e.Error(), advice.Hintf("create a new SAS: %s", advice.Command("az storage container generate-sas"))
 	}
 	if e, ok := errors.AsType[*tokenError](err); ok {
-		return e.Error(), wrongIdentity
+		return e.Error(), advice.Prose(wrongIdentity)
 	}
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok {
 		if e.ErrorCode == "" {
-			return fmt.Sprintf("HTTP status %d, without an Azure error code", e.StatusCode), networkAdvice.Foreign
+			return fmt.Sprintf("HTTP status %d, without an Azure error code", e.StatusCode), advice.Prose(networkAdvice.Foreign)
 		}
-		return fmt.Sprintf("%.80s%s (HTTP status %d)", e.ErrorCode, message(e.RawResponse), e.StatusCode), hints[e.ErrorCode]
+		return fmt.Sprintf("%.80s%s (HTTP status %d)", e.ErrorCode, message(e.RawResponse), e.StatusCode), advice.Prose(hints[e.ErrorCode])
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
-		return bucket.Cause(e), networkAdvice.Hint(err)
+		return bucket.Cause(e), advice.Prose(networkAdvice.Hint(err))
 	}
-	return firstLine(err.Error()), networkAdvice.Hint(err)
+	return firstLine(err.Error()), advice.Prose(networkAdvice.Hint(err))
 }
 
 // message returns the message from an error response, prefixed with ": ". It returns "" if there is no message, as for

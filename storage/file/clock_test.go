@@ -53,7 +53,7 @@ func TestNowOnAFullDisk(t *testing.T) {
 	now, err := s.Now(t.Context())
 	expect.ErrorIs(t, err, storage.ErrUnavailable)
 	expect.ErrorIs(t, err, syscall.ENOSPC)
-	expect.Equal(t, "has a hint", fail.Hint(err) != "", true)
+	expect.Equal(t, "has a hint", !fail.Hint(err).IsZero(), true)
 	expect.Equal(t, "time", now, time.Time{})
 	if left := entries(t, s); len(left) > 0 {
 		t.Errorf("files left: %q", left)

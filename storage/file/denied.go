@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -18,18 +19,18 @@ import (
 // explainDenied adds a hint to err if access to name was denied. The name is a path below root, the store's directory. Other
 // errors are returned unchanged.
 func explainDenied(root, name string, err error) error {
-	if !errors.Is(err, syscall.EACCES) || fail.Hint(err) != "" {
+	if !errors.Is(err, syscall.EACCES) || !fail.Hint(err).IsZero() {
 		return err
 	}
 	return fail.WithHint(err, "%s", deniedHint(root, name, os.Geteuid()))
 }
 
 // deniedHint says why the user with the given uid has no access to name, and which command gives access.
-func deniedHint(root, name string, uid int) string {
+func deniedHint(root, name string, uid int) advice.Hint {
 	self := userName(uid)
 	culprit, fi := deepestVisible(filepath.Join(root, name))
 	if fi == nil {
-		return "check that the user " + self + " has access to " + root
+		return advice.Hintf("check that the user %s has access to %s", self, root)
 	}
 
 	owner := int(fi.Sys().(*syscall.Stat_t).Uid)
@@ -37,7 +38,7 @@ func deniedHint(root, name string, uid int) string {
 
 	// A parent of the store may hold other data, so advise no command that changes it.
 	if !strings.HasPrefix(culprit, root) {
-		return facts + "\nlet the user " + self + " enter that directory, or move the store"
+		return advice.Hintf("%s\nlet the user %s enter that directory, or move the store", facts, self)
 	}
 
 	needed := fs.FileMode(0o400)
@@ -54,9 +55,11 @@ func deniedHint(root, name string, uid int) string {
 	}
 
 	if len(commands) == 0 {
-		return facts + ", which allow access\ncheck SELinux or AppArmor, and the permissions on the server of a network share"
+		return advice.Hintf("%s, which allow access\ncheck SELinux or AppArmor, and the permissions on the server of a network share", facts)
 	}
-	return facts + ", and etcdha runs as " + self + "\nif the store contains only backups, run: " + strings.Join(commands, " && ")
+
+	repair := advice.Command(strings.Join(commands, " && "))
+	return advice.Hintf("%s, and etcdha runs as %s\nif the store contains only backups, run: %s", facts, self, repair)
 }
 
 // deepestVisible returns the path, or else its nearest parent, that exists and can be examined. If a directory on the way denies

@@ -30,7 +30,7 @@ func TestDeniedHintFitsTheCause(t *testing.T) {
 		{root, "open", self, "a network share"},
 		{filepath.Join(root, "closed/store"), ".", other, "enter that directory, or move the store"},
 	} {
-		if got := deniedHint(c.root, c.name, c.uid); !strings.HasSuffix(got, c.want) {
+		if got := deniedHint(c.root, c.name, c.uid).Text; !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s as user %d: got %q, want the ending %q", c.name, c.uid, got, c.want)
 		}
 	}

@@ -58,7 +58,7 @@ func TestFileSystemWithoutExclusiveNames(t *testing.T) {
 		err := commitError(answer)
 		expect.ErrorIs(t, err, storage.ErrUnavailable)
 		expect.ErrorIs(t, err, answer)
-		if hint := fail.Hint(err); !strings.Contains(hint, "another") {
+		if hint := fail.Hint(err).Text; !strings.Contains(hint, "another") {
 			t.Errorf("%v: got the hint %q, want one to use another file system", err, hint)
 		}
 	}

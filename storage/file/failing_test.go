@@ -57,7 +57,7 @@ func TestVisibleObjectsAreDurable(t *testing.T) {
 			if !errors.Is(err, fault) || !errors.Is(err, storage.ErrUnavailable) {
 				t.Errorf("%s: got the error %v, want that fault and %v", what, err, storage.ErrUnavailable)
 			}
-			expect.Equal(t, what+": has a hint", fail.Hint(err) != "", errors.Is(fault, syscall.ENOSPC))
+			expect.Equal(t, what+": has a hint", !fail.Hint(err).IsZero(), errors.Is(fault, syscall.ENOSPC))
 			if left := entries(t, s); len(left) > 0 {
 				t.Errorf("sync %d fails: files left: %q", nth+1, left)
 			}
@@ -76,7 +76,7 @@ func TestUnsupportedSync(t *testing.T) {
 		for nth := range 4 {
 			s, _ := failing(t, nth+1, fault)
 			err := s.Put(t.Context(), "cluster/life/object", strings.NewReader("content"))
-			if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(fail.Hint(err), "does not support fsync") {
+			if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(fail.Hint(err).Text, "does not support fsync") {
 				t.Errorf("sync %d is refused: %v, hint %q", nth+1, err, fail.Hint(err))
 			}
 		}

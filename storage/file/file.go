@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/internal/text"
@@ -83,8 +84,8 @@ func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 	if create {
 		err := makeRoot(dir)
 		if errors.Is(err, syscall.EACCES) {
-			return nil, fail.WithHint(unavailable(err), "choose another directory, or create it as root: install -d -m 700 -o %s %s",
-				userName(os.Geteuid()), text.Quote(dir))
+			return nil, fail.WithHint(unavailable(err), "choose another directory, or create it as root: %s",
+				advice.Commandf("install -d -m 700 -o %s %s", userName(os.Geteuid()), text.Quote(dir)))
 		}
 		if err != nil {
 			return nil, openError(dir, err)
@@ -130,8 +131,8 @@ func makeRoot(dir string) error {
 // openError returns the error for a store that cannot be opened.
 func openError(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return fail.WithHint(unavailable(err), "mount the file system, or create the directory once: mkdir -p -m 700 %s",
-			text.Quote(dir))
+		return fail.WithHint(unavailable(err), "mount the file system, or create the directory once: %s",
+			advice.Command("mkdir -p -m 700 "+text.Quote(dir)))
 	}
 	return explainDenied(dir, ".", unavailable(err))
 }

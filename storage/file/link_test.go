@@ -44,7 +44,7 @@ func TestLinksAreNotFollowed(t *testing.T) {
 				t.Run(what+" "+key, func(t *testing.T) {
 					expect.ErrorIs(t, err, storage.ErrUnavailable)
 					expect.Contains(t, err, "is a symbolic link")
-					expect.Equal(t, "has a hint", fail.Hint(err) != "", true)
+					expect.Equal(t, "has a hint", !fail.Hint(err).IsZero(), true)
 				})
 			}
 		}

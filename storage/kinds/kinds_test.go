@@ -45,7 +45,7 @@ func TestRemotePathsOfOtherToolsAreRefused(t *testing.T) {
 		"minio:backups", "host:etcd", "root@host:/srv/etcd", "rclone:minio:backups", "file:/var/backups", ":backups",
 	} {
 		_, err := kinds.Open(t.Context(), place, true, storage.OpenOptions{})
-		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "s3://bucket/prefix") {
+		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, "s3://bucket/prefix") {
 			t.Errorf("open %s: %v, hint %q", place, err, fail.Hint(err))
 		}
 	}

@@ -65,7 +65,7 @@ func TestNoCredentials(t *testing.T) {
 	}
 	expect.ErrorIs(t, err, storage.ErrUnavailable)
 	expect.Equal(t, "error", fmt.Sprint(err), "store unavailable: no AWS credentials were found")
-	if !strings.HasPrefix(fail.Hint(err), "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") {
+	if !strings.HasPrefix(fail.Hint(err).Text, "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") {
 		t.Errorf("hint: %s", fail.Hint(err))
 	}
 }

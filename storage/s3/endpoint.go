@@ -1,12 +1,13 @@
 package s3
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 // endpointError reports a failed listing at an endpoint that includes the bucket name. The web consoles of some
@@ -24,12 +25,13 @@ func (e *endpointError) Error() string { return e.err.Error() }
 
 func (e *endpointError) Unwrap() error { return e.err }
 
-func (e *endpointError) hint() string {
-	advice := fmt.Sprintf("the bucket and the prefix belong in the URL s3://BUCKET/PREFIX. Remove them from the endpoint: use %s", e.corrected)
-	if other := hint(e.err); other != "" {
-		return advice + "\nif the endpoint is right: " + other
+func (e *endpointError) hint() advice.Hint {
+	correct := advice.Hintf("the bucket and the prefix belong in the URL s3://BUCKET/PREFIX. Remove them from the endpoint: use %s",
+		e.corrected)
+	if other := hint(e.err); !other.IsZero() {
+		return advice.Hintf("%s\nif the endpoint is right: %s", correct, other)
 	}
-	return advice
+	return correct
 }
 
 // blameEndpoint wraps the error of a listing in an [endpointError] if the endpoint may be the cause. Otherwise it

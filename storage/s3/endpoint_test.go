@@ -19,7 +19,7 @@ func TestEndpointEndsWithTheBucket(t *testing.T) {
 		for _, err := range []error{listError(t, s), s.Put(t.Context(), "object", strings.NewReader("content"))} {
 			unavailable(t, err, true)
 			expect.Contains(t, err, "the endpoint contains the name of the bucket")
-			if hint := fail.Hint(err); !strings.HasSuffix(hint, " "+server.Endpoint) {
+			if hint := fail.Hint(err).Text; !strings.HasSuffix(hint, " "+server.Endpoint) {
 				t.Errorf("the hint lacks the endpoint that works: %s", hint)
 			}
 		}

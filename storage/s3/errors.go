@@ -11,6 +11,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/smithy-go"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
@@ -127,7 +128,6 @@ var hints = map[string]string{
 	"IllegalLocationConstraintException": wrongRegion,
 	"InvalidBucketName":                  "check the name of the bucket",
 	"InvalidObjectState":                 "the object is archived: restore it from the archive storage class first",
-	"NotImplemented":                     "this server does not support the request: run etcdha storage check",
 	"SlowDown":                           "the server is throttling requests: try again later, or set rate-limit",
 }
 
@@ -144,30 +144,33 @@ var networkAdvice = bucket.Advice{
 	Unknown:   "check the endpoint, or set path-style if the server does not support bucket names in host names",
 }
 
-func hint(err error) string {
+func hint(err error) advice.Hint {
 	if e, ok := errors.AsType[*endpointError](err); ok {
 		return e.hint()
 	}
 
 	if isNoCredentials(err) {
-		return noCredentials
+		return advice.Prose(noCredentials)
 	}
 	if fromTokenService(err) {
-		return tokenServiceHint(err)
+		return advice.Prose(tokenServiceHint(err))
 	}
 
+	if code(err) == "NotImplemented" {
+		return advice.Hintf("this server does not support the request: run %s", advice.Command("etcdha storage check"))
+	}
 	if text, ok := hints[code(err)]; ok {
-		return text
+		return advice.Prose(text)
 	}
 	if text := networkAdvice.Hint(err); text != "" {
-		return text
+		return advice.Prose(text)
 	}
 
 	if status(err) == http.StatusMovedPermanently {
-		return wrongRegion
+		return advice.Prose(wrongRegion)
 	}
 	if strings.Contains(err.Error(), "get credentials:") { // match the message, because the SDK has no type for this error
-		return wrongCredentials
+		return advice.Prose(wrongCredentials)
 	}
-	return ""
+	return advice.Hint{}
 }

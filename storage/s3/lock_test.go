@@ -211,7 +211,7 @@ func TestServerIgnoresSettings(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.complaint) {
 				t.Errorf("put: %v; want %q", err, c.complaint)
 			}
-			if fail.Hint(err) == "" && !errors.Is(err, fail.ErrVerification) {
+			if fail.Hint(err).IsZero() && !errors.Is(err, fail.ErrVerification) {
 				t.Errorf("no hint for %v", err)
 			}
 			absent(t, sound, "object")

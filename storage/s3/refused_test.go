@@ -71,7 +71,7 @@ func TestUnusableStores(t *testing.T) {
 					})
 				}
 				for _, secret := range []string{"thewrongsecret", server.SecretKey, server.AccessKey} {
-					if strings.Contains(err.Error()+fail.Hint(err), secret) {
+					if strings.Contains(err.Error()+fail.Hint(err).Text, secret) {
 						t.Errorf("%s: the error contains a secret: %v", what, err)
 					}
 				}
@@ -130,7 +130,7 @@ func TestRegionIsNotKnown(t *testing.T) {
 	t.Setenv("AWS_REGION", "")
 	put(t, open(t, server.URL(bucket, newPrefix())), "object", nil) // an endpoint needs no region
 	_, err := opener.Open(t.Context(), &url.URL{Scheme: "s3", Host: bucket}, false)
-	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "set the region") {
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err).Text, "set the region") {
 		t.Errorf("open without a region: %v", err)
 	}
 }

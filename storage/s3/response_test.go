@@ -146,7 +146,7 @@ func TestEndlessResponses(t *testing.T) {
 		err := listError(t, s)
 		expect.ErrorIs(t, err, storage.ErrUnavailable)
 		expect.Contains(t, err, "response is too long")
-		expect.Equal(t, "has a hint", fail.Hint(err) != "", true)
+		expect.Equal(t, "has a hint", !fail.Hint(err).IsZero(), true)
 		if n := sent.Load(); n > 64<<20 { // includes the buffers of two sockets, which nobody reads
 			t.Errorf("%d MiB of the response were sent", n>>20)
 		}

@@ -142,7 +142,7 @@ func TestInvalidSettings(t *testing.T) {
 		if is != (s3.Settings{}) {
 			t.Errorf("%s: got the settings %+v, want none", c.url, is)
 		}
-		if err != nil && strings.Contains(err.Error()+fail.Hint(err), "hunter2") {
+		if err != nil && strings.Contains(err.Error()+fail.Hint(err).Text, "hunter2") {
 			t.Errorf("%s: the error contains a secret: %v", c.url, err)
 		}
 	}

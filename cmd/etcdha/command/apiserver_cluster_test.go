@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -80,7 +81,7 @@ func TestApiserverHostSeesMembersAndLock(t *testing.T) {
 		Registry: cluster.Registry,
 		Who:      cmdline.Operator(),
 		Now:      cmdline.Now,
-		Tell:     func(string) {},
+		Tell:     func(advice.Hint) {},
 	})
 	leaves := membership.Listed{ID: quorum.ID(seen.Members[0].ID), Name: seen.Members[0].Name}
 	if err := u.Withdraw(t.Context(), seen.ClusterID, []membership.Listed{leaves}); err != nil {

@@ -114,7 +114,7 @@ func TestHintForEnvironmentFile(t *testing.T) {
 	expect.Contains(t, fail.Hint(err), "--offline")
 	expect.Equal(t, "stdout", stdout, "")
 	_, _, err = agentCommand(t.Context(), "follow", "--file", "/etc/kubernetes/apiserver.env")
-	if hint := fail.Hint(err); strings.Contains(hint, "--offline") {
+	if hint := fail.Hint(err); strings.Contains(hint.Text, "--offline") {
 		t.Errorf("%v (hint: %s)", err, hint)
 	}
 }

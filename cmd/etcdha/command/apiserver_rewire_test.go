@@ -99,7 +99,7 @@ func (w *wired) reported(at time.Time) {
 func (w *wired) wantError(err error, kind error, parts ...string) {
 	w.t.Helper()
 	for _, part := range parts {
-		if err == nil || !strings.Contains(err.Error()+" (hint: "+fail.Hint(err)+")", part) {
+		if err == nil || !strings.Contains(err.Error()+" (hint: "+fail.Hint(err).Text+")", part) {
 			w.t.Errorf("got the error %v (hint: %s), want %q in it", err, fail.Hint(err), part)
 		}
 		if kind != nil {

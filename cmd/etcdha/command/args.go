@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -129,7 +130,7 @@ func (a arguments) unknownCommand(app *cli.App, at *cli.Command, word string) er
 }
 
 func missingValue(command, flag string) error {
-	return fail.WithHint(fail.Usagef("%s needs a value", cmdline.Dashed(flag)), "%s --help", command)
+	return fail.WithHint(fail.Usagef("%s needs a value", cmdline.Dashed(flag)), "%s", cmdline.HelpOf(command))
 }
 
 // checkFlags refuses unknown flags and flags without a value. urfave/cli would take the next argument as the missing value.
@@ -183,18 +184,18 @@ func limitArgs(action cli.ActionFunc) cli.ActionFunc {
 			return action(c)
 		case limit > 0:
 			err := fail.Usagef("%s takes at most %s, got %d", name, english.Plural(limit, "argument", ""), c.NArg())
-			return fail.WithHint(err, "the arguments are %s; see %s --help", usage, name)
+			return fail.WithHint(err, "the arguments are %s; see %s", usage, cmdline.HelpOf(name))
 		case len(c.Command.Subcommands) > 0:
 			return cmdline.Group(c)
 		}
 
-		hint := name + " --help"
+		hint := cmdline.HelpOf(name).Hint()
 		isPlace := strings.Contains(c.Args().First(), "/") || option.IsDir(c.Args().First())
 		if isPlace && cmdline.FlagsBelow(c.Command)["store"] {
-			hint = "to name a store, use --store URL"
+			hint = advice.Prose("to name a store, use --store URL")
 		}
 		if c.IsSet("schedule") {
-			hint = "put a schedule in quotes, such as --schedule '0 * * * *'"
+			hint = advice.Prose("put a schedule in quotes, such as --schedule '0 * * * *'")
 		}
 		return fail.WithHint(fail.Usagef("%s takes no argument", name), "%s", hint)
 	}

@@ -72,7 +72,7 @@ func TestUnknownCommand(t *testing.T) {
 			t.Errorf("%s: %v is not a usage error", line, err)
 			continue
 		}
-		if got := err.Error() + "; " + fail.Hint(err); got != want {
+		if got := err.Error() + "; " + fail.Hint(err).Text; got != want {
 			t.Errorf("%s:\n  %s, expected\n  %s", line, got, want)
 		}
 	}

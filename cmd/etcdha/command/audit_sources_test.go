@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
@@ -58,12 +59,13 @@ spec:
 	} {
 		swap[fs.FS](t, &host.Root, c.host)
 		var got etcdclient.Config
-		var remedy string
+		var remedy advice.Command
 		o := new(option.Source)
 		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{
 			{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Source) (err error) {
 				got, err = o.Etcd.Config(ctx, c)
-				remedy = option.AddTypedFlags(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
+				remedy = option.WithTypedFlags(c,
+					"etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
 				return err
 			}, o)},
 		}}
@@ -74,6 +76,6 @@ spec:
 		}
 		expect.Equal(t, c.name+": endpoints", got.Endpoints, c.endpoints)
 		expect.Equal(t, c.name+": certificate", got.Cert, c.cert)
-		expect.Equal(t, c.name+": remedy", remedy, c.remedy)
+		expect.Equal(t, c.name+": remedy", string(remedy), c.remedy)
 	}
 }

@@ -198,7 +198,7 @@ func forTask(title string, group ...*cli.Command) []*cli.Command {
 }
 
 func usageError(c *cli.Context, err error, _ bool) error {
-	return fail.WithHint(fail.As(fail.ErrUsage, err), "%s --help", c.Command.HelpName)
+	return fail.WithHint(fail.As(fail.ErrUsage, err), "%s", cmdline.HelpOf(c.Command.HelpName))
 }
 
 // checked wraps an action so that the store and file flags are validated first, and a panic becomes an error.

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -56,7 +57,7 @@ etcdha completion fish > ~/.config/fish/completions/etcdha.fish`,
 				}
 			default:
 				return fail.WithHint(fail.Usagef("no completion for shell %q: use bash, zsh or fish", shell),
-					"source <(etcdha completion bash)")
+					"%s", advice.Command("source <(etcdha completion bash)"))
 			}
 
 			_, err := fmt.Fprint(console.DataWriter(c.App.Writer), script)

@@ -83,10 +83,10 @@ func TestEndpoints(t *testing.T) {
 				if !strings.HasPrefix(err.Error(), c.wrong) {
 					t.Errorf("got the error %q, want the prefix %q", err, c.wrong)
 				}
-				if fail.Hint(err) == "" {
+				if fail.Hint(err).IsZero() {
 					t.Errorf("the error %q has no hint", err)
 				}
-				if said := err.Error() + fail.Hint(err); strings.Contains(said, "hunter") {
+				if said := err.Error() + fail.Hint(err).Text; strings.Contains(said, "hunter") {
 					t.Errorf("the output contains the password: %q", said)
 				}
 				return

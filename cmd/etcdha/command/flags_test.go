@@ -19,7 +19,7 @@ func refusal(t *testing.T, line string, err error) string {
 	if !errors.Is(err, fail.ErrUsage) {
 		t.Fatalf("%s: got %v, want a usage error", line, err)
 	}
-	return err.Error() + "; " + fail.Hint(err)
+	return err.Error() + "; " + fail.Hint(err).Text
 }
 
 func TestMistypedFlags(t *testing.T) {

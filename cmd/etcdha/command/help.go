@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 const (
@@ -29,7 +30,7 @@ func printHelp(w io.Writer, c *cli.Command) {
 	fmt.Fprintln(w, console.Wrap(c.HelpName+" - ", c.Usage, width))
 	if c.UsageText != "" {
 		fmt.Fprintln(w)
-		console.PrintIndented(w, "    ", c.UsageText)
+		console.PrintIndented(w, "    ", advice.Prose(c.UsageText))
 	}
 	if form := synopsis(c); form != "" {
 		fmt.Fprintf(w, "\nUsage: %s\n", form)

@@ -150,7 +150,7 @@ func TestManifestImage(t *testing.T) {
 	}
 	stdout, _, err := printedManifest(t, "daemon", "manifest", "--config", file)
 	expect.ErrorIs(t, err, fail.ErrUsage)
-	expect.Equal(t, "hint", fail.Hint(err), "--image IMAGE")
+	expect.Equal(t, "hint", fail.Hint(err).Text, "--image IMAGE")
 	expect.Equal(t, "stdout", stdout, "")
 }
 

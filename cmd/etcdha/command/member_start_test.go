@@ -105,7 +105,7 @@ func TestJoinEndsWhileAnotherEtcdRuns(t *testing.T) {
 	tell.writeData(dir, "m1")
 	tell.openData(dir)
 	s := host.Service{Setup: new(etcdflags.Setup), IsForeign: true, DataDir: dir, Control: host.Control{Now: cmdline.Now}}
-	if err := s.Stop(t.Context()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(fail.Hint(err), "stop etcd by hand") {
+	if err := s.Stop(t.Context()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(fail.Hint(err).Text, "stop etcd by hand") {
 		t.Errorf("%v: %s", err, fail.Hint(err))
 	}
 }

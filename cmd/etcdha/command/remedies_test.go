@@ -18,20 +18,16 @@ import (
 	"github.com/etcdha/etcdha/status/statustest"
 )
 
-var commandInHint = regexp.MustCompile(`\b(etcdha|journalctl|timedatectl|age-keygen) [^,;\n]+`)
-
 // namesCommand checks that a hint has a command, and that etcdha accepts each of its own.
-func namesCommand(t *testing.T, problem, hint string) {
+func namesCommand(t *testing.T, problem string, hint advice.Hint) {
 	t.Helper()
-	found := commandInHint.FindAllStringSubmatch(hint, -1)
-	if len(found) == 0 {
+	if len(hint.Commands) == 0 {
 		t.Errorf("%s: no command in %q", problem, hint)
 	}
-	for _, command := range found {
-		if command[1] == "etcdha" {
-			parses(t, problem, command[0])
-			parses(t, problem, advice.ForCluster(command[0], "etcdha.yaml", "production", false))
-		}
+
+	selected := advice.ForCluster(hint, "etcdha.yaml", "production", false)
+	for _, command := range slices.Concat(hint.Commands, selected.Commands) {
+		command.EditCalls(func(call *advice.Call) { parses(t, problem, "etcdha "+call.Args) })
 	}
 }
 
@@ -46,7 +42,7 @@ func TestCommandsAcceptTheSelectionOfACluster(t *testing.T) {
 			}
 			check(line, c.Subcommands)
 
-			selected := advice.ForCluster(line, "etcdha.yaml", "production", false)
+			selected := advice.ForCluster(advice.Command(line).Hint(), "etcdha.yaml", "production", false).Text
 			for _, flag := range []string{"config", "cluster"} {
 				takesValue := func(f cli.Flag) bool { return f.Names()[0] == flag && cmdline.TakesValue(f) }
 				if strings.Contains(selected, " --"+flag+" ") && !slices.ContainsFunc(c.Flags, takesValue) {
@@ -62,13 +58,13 @@ func TestEachDangerNamesACommand(t *testing.T) {
 	situations := slices.Concat(statustest.Situations, []statustest.Situation{
 		{Do: func(c *status.Cluster) { c.Keys.Recovery = "removed" }},
 		{Do: func(c *status.Cluster) {
-			c.Restore = status.Restore{Err: "a segment is missing", Hint: "name a backup"}
+			c.Restore = status.Restore{Err: "a segment is missing", Hint: advice.Prose("name a backup")}
 		}},
 		{Do: func(c *status.Cluster) { c.Restore.OfOther = true }},
 		{Do: func(c *status.Cluster) { c.Restore.Unopened = true }},
 		{Do: func(c *status.Cluster) { c.Observed = time.Time{} }},
 		{Do: func(c *status.Cluster) {
-			c.Stores = []status.Store{{Err: "denied", Hint: "grant it"}, {Read: statustest.Now}}
+			c.Stores = []status.Store{{Err: "denied", Hint: advice.Prose("grant it")}, {Read: statustest.Now}}
 		}},
 	})
 	for _, s := range situations {
@@ -117,10 +113,10 @@ func fitsInstallers(t *testing.T, o *membership.Observation) {
 	for _, row := range installer.Table {
 		i := row("", "")
 		for _, f := range membership.Findings(o.WithCommands(i.Commands())) {
-			if i.RunsEtcd && refusedWithInstaller.MatchString(f.Remedy) {
+			if i.RunsEtcd && refusedWithInstaller.MatchString(f.Remedy.Text) {
 				t.Errorf("%s: etcdha refuses this with %s: %s", f.Code, i.Name, f.Remedy)
 			}
-			if f.Command != "" && f.Command != f.Remedy {
+			if f.Command != "" && string(f.Command) != f.Remedy.Text {
 				t.Errorf("%s with %s: the command %q is not the remedy %q", f.Code, i.Name, f.Command, f.Remedy)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -17,7 +18,7 @@ func TestScreen(t *testing.T) {
 	app := newApp("test")
 	app.Writer = &stdout
 	app.Commands = []*cli.Command{{Name: "say", Action: func(c *cli.Context) error {
-		console.PrintNext(c.App.Writer, "etcdha member remove %s", text.Quote(evil))
+		console.PrintNext(c.App.Writer, advice.Commandf("etcdha member remove %s", text.Quote(evil)))
 		_, err := console.DataWriter(c.App.Writer).Write([]byte(evil))
 		return err
 	}}}

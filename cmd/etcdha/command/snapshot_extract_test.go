@@ -97,7 +97,7 @@ func (m *countedMember) extract(line string) extracted {
 	e := extracted{Stdout: stdout.String(), Stderr: logTime.ReplaceAllString(stderr.String(), "")}
 	e.Stderr = otherProcess.ReplaceAllString(e.Stderr, "")
 	if err != nil {
-		e.Err = err.Error() + "\n" + fail.Hint(err)
+		e.Err = err.Error() + "\n" + fail.Hint(err).Text
 	}
 	return e
 }

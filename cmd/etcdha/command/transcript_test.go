@@ -200,7 +200,7 @@ func (t *teller) run(line string) {
 	}
 
 	fmt.Fprintln(t.stderr(), "etcdha:", err)
-	if hint := fail.Hint(err); hint != "" {
+	if hint := fail.Hint(err); !hint.IsZero() {
 		fmt.Fprintln(t.stderr(), "hint:", hint)
 	}
 	fmt.Fprintf(&t.printed, "  = exit %d\n", exitCodeOf(err))

@@ -1,7 +1,6 @@
 package installer
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -13,8 +12,8 @@ import (
 // end of a line. The zero value suggests etcdha's own commands.
 type Commands struct {
 	manager  *Installer // nil unless an installer runs etcd
-	renewal  string
-	recovery string
+	renewal  advice.Hint
+	recovery advice.Hint
 
 	isKubernetes bool // whether etcd is known to serve Kubernetes
 }
@@ -36,9 +35,9 @@ func (c Commands) ForKubernetes() Commands {
 	return c
 }
 
-// WithRecover returns a copy of c with custom advice for [Commands.Recover]. An empty string selects the default.
-func (c Commands) WithRecover(advice string) Commands {
-	c.recovery = advice
+// WithRecover returns a copy of c with custom advice for [Commands.Recover]. An empty hint selects the default.
+func (c Commands) WithRecover(hint advice.Hint) Commands {
+	c.recovery = hint
 	return c
 }
 
@@ -47,10 +46,10 @@ func (c Commands) WithRecover(advice string) Commands {
 func (c Commands) IsManaged() bool { return c.manager != nil }
 
 // Recover returns advice on recovering members that are down.
-func (c Commands) Recover() string { return cmp.Or(c.recovery, c.manager.RecoverHint()) }
+func (c Commands) Recover() advice.Hint { return c.recovery.Or(c.manager.RecoverHint()) }
 
 // MemberHint returns the remedy for a member that is down. An installer must run etcd; see [Commands.IsManaged].
-func (c Commands) MemberHint() string { return c.manager.MemberHint() }
+func (c Commands) MemberHint() advice.Hint { return c.manager.MemberHint() }
 
 // RestorePage returns the page of the manual that explains how to restore all members from one snapshot.
 func (c Commands) RestorePage() string {
@@ -61,19 +60,19 @@ func (c Commands) RestorePage() string {
 }
 
 // NoQuorum returns the hint for a command that was refused because the cluster has no quorum.
-func (c Commands) NoQuorum() string {
-	return "to see which members are down: etcdha member status\n" + advice.StartMajority + "\notherwise, " + QuorumHint(c.Recover())
+func (c Commands) NoQuorum() advice.Hint {
+	return advice.Hintf("to see which members are down: %s\n%s\notherwise, %s", memberStatus, advice.StartMajority, QuorumHint(c.Recover()))
 }
 
-// Renewal returns advice on renewing etcd's server and client certificates with the installer. It returns "" if etcdha
+// Renewal returns advice on renewing etcd's server and client certificates with the installer. It is empty if etcdha
 // renews them.
-func (c Commands) Renewal() string { return c.renewal }
+func (c Commands) Renewal() advice.Hint { return c.renewal }
 
 // RenewExpired returns advice on renewing an expired certificate.
-func (c Commands) RenewExpired() string { return cmp.Or(c.renewal, RenewExpired) }
+func (c Commands) RenewExpired() advice.Hint { return c.renewal.Or(RenewExpired) }
 
 // ReadLog returns the command that prints the log of etcd.
-func (c Commands) ReadLog() string {
+func (c Commands) ReadLog() advice.Command {
 	if c.IsManaged() {
 		return c.manager.Log
 	}
@@ -81,69 +80,76 @@ func (c Commands) ReadLog() string {
 }
 
 // Stop returns advice on stopping etcd on one host.
-func (c Commands) Stop() string {
+func (c Commands) Stop() advice.Hint {
 	switch {
 	case !c.IsManaged():
-		return Stop
+		return Stop.Hint()
 	case c.manager.Recovery == nil:
-		return "see " + c.manager.Page
+		return advice.Prose("see " + c.manager.Page)
 	}
-	return strings.Join(c.manager.Recovery.Stop, " && ")
+	return advice.Command(strings.Join(c.manager.Recovery.Stop, " && ")).Hint()
 }
 
 // Set returns advice on restarting one member with changed settings; see [Set].
-func (c Commands) Set(member string, settings ...string) string {
+func (c Commands) Set(member string, settings ...string) advice.Hint {
 	if c.IsManaged() {
 		return c.manager.Configure
 	}
-	return Set(member, settings...)
+	return Set(member, settings...).Hint()
 }
 
 // Restart returns advice on restarting all members, one at a time. Each setting has the form NAME=VALUE, and is
 // inserted without shell quoting.
-func (c Commands) Restart(settings ...string) string {
+func (c Commands) Restart(settings ...string) advice.Hint {
 	if c.IsManaged() {
 		return c.manager.Configure
 	}
-	return strings.Join(append([]string{Restart}, settings...), " --set ")
+
+	command := Restart
+	for _, setting := range settings {
+		command = advice.Commandf("%s --set %s", command, setting)
+	}
+	return command.Hint()
 }
 
-// Upgrade returns the hint [Upgrade], which starts with a newline. It returns "" if an installer upgrades etcd.
-func (c Commands) Upgrade() string {
+// Upgrade returns the hint [Upgrade], which starts with a newline. It is empty if an installer upgrades etcd.
+func (c Commands) Upgrade() advice.Hint {
 	if c.IsManaged() {
-		return ""
+		return advice.Hint{}
 	}
 	return Upgrade
 }
 
-// NeverCompacted returns a newline and the hint [NeverCompacted]. It returns "" if etcd is known to serve Kubernetes.
-func (c Commands) NeverCompacted() string {
+// NeverCompacted returns a newline and the hint [NeverCompacted]. It is empty if etcd is known to serve Kubernetes.
+func (c Commands) NeverCompacted() advice.Hint {
 	if c.isKubernetes {
-		return ""
+		return advice.Hint{}
 	}
-	return "\n" + NeverCompacted
+	return advice.Hintf("\n%s", NeverCompacted)
 }
 
 // NearQuota returns the remedy for a db that is almost full.
-func (c Commands) NearQuota() string { return FreeSpace + "\n" + c.StillFull() }
+func (c Commands) NearQuota() advice.Hint { return advice.Lines(FreeSpace.Hint(), c.StillFull()) }
 
 // StillFull returns what to do if [FreeSpace] does not help.
-func (c Commands) StillFull() string {
-	return "if that frees little, live keys fill the db. To see which: etcdha snapshot inspect --now\n" +
-		"raise the quota: " + c.Restart("quota-backend-bytes=BYTES") + "\n" +
-		"or stop what writes them, delete them, and compact again: etcdctl del --prefix PREFIX"
+func (c Commands) StillFull() advice.Hint {
+	return advice.Lines(
+		advice.Hintf("if that frees little, live keys fill the db. To see which: %s", advice.Command("etcdha snapshot inspect --now")),
+		advice.Hintf("raise the quota: %s", c.Restart("quota-backend-bytes=BYTES")),
+		advice.Hintf("or stop what writes them, delete them, and compact again: %s", advice.Command("etcdctl del --prefix PREFIX")),
+	)
 }
 
 // Remedy returns the advice for a finding of package membership, identified by its code. Normally, that is defaultAdvice. If
 // an installer manages the members, Remedy may replace or extend that advice.
-func (c Commands) Remedy(code, defaultAdvice string) string {
+func (c Commands) Remedy(code string, defaultAdvice advice.Hint) advice.Hint {
 	i := c.manager
 	if i == nil {
 		return defaultAdvice
 	}
 
 	if code == finding.QuorumLost {
-		return advice.StartMajority + "\notherwise, " + QuorumHint(i.RecoverHint())
+		return advice.Hintf("%s\notherwise, %s", advice.StartMajority, QuorumHint(i.RecoverHint()))
 	}
 	if c.InPods() {
 		return remedyInPods(code, defaultAdvice)
@@ -157,7 +163,7 @@ func (c Commands) Remedy(code, defaultAdvice string) string {
 	}
 
 	if code == finding.ZoneQuorum || slices.Contains(wrongData, code) {
-		defaultAdvice += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
+		return advice.Hintf("%s\netcdha does not replace or remove members in this kind of cluster; %s", defaultAdvice, i.Members)
 	}
 	return defaultAdvice
 }

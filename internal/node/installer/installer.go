@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -55,10 +56,10 @@ type Installer struct {
 	WorkDir  string // working directory of kube-apiserver
 
 	// Members, Configure and Renew are hints on using the installer to change members, change settings and renew certificates.
-	Members, Configure, Renew string
+	Members, Configure, Renew advice.Hint
 
-	Log      string    // command that prints etcd's log; set only if RunsEtcd is true
-	Recovery *Recovery // nil if etcdha has no runbook commands for the installer
+	Log      advice.Command // command that prints etcd's log; set only if RunsEtcd is true
+	Recovery *Recovery      // nil if etcdha has no runbook commands for the installer
 }
 
 // A Row is an entry of [Table]. It builds an Installer from the installer's data directory (root) and the name of its

@@ -7,7 +7,7 @@ import (
 
 func TestRemediesNameNoRefusedCommand(t *testing.T) {
 	for _, code := range []string{"quorum-lost", "quorum-at-limit", "member-down"} {
-		if got := (*Installer)(nil).Commands().Remedy(code, Recover); got != Recover {
+		if got := (*Installer)(nil).Commands().Remedy(code, Recover); got.Text != Recover.Text {
 			t.Errorf("%s without an installer: %s", code, got)
 		}
 		for _, row := range Table {
@@ -15,7 +15,7 @@ func TestRemediesNameNoRefusedCommand(t *testing.T) {
 			if !i.RunsEtcd {
 				continue
 			}
-			if got := i.Commands().Remedy(code, Recover); strings.Contains(got, "etcdha recover") || !strings.Contains(got, i.Name) {
+			if got := i.Commands().Remedy(code, Recover).Text; strings.Contains(got, "etcdha recover") || !strings.Contains(got, i.Name) {
 				t.Errorf("%s with %s: %s", code, i.Name, got)
 			}
 		}

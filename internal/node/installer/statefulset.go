@@ -3,6 +3,8 @@ package installer
 import (
 	"regexp"
 	"slices"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 const statefulSetPage = "docs/statefulset.md"
@@ -12,10 +14,11 @@ const statefulSetPage = "docs/statefulset.md"
 var statefulSet = &Installer{
 	Name: "a StatefulSet", Page: statefulSetPage, RunsEtcd: true,
 
-	Log:       "kubectl logs POD",
-	Members:   "if a pod has lost its volume, or has the wrong data: " + statefulSetPage + "#replace-a-pod-that-has-lost-its-volume",
-	Configure: "change the flags of etcd in its StatefulSet or chart",
-	Renew:     "renew the certificates in their Secret, then run: kubectl rollout restart statefulset NAME",
+	Log:       advice.Command("kubectl logs POD"),
+	Members:   advice.Hintf("if a pod has lost its volume, or has the wrong data: %s#replace-a-pod-that-has-lost-its-volume", statefulSetPage),
+	Configure: advice.Prose("change the flags of etcd in its StatefulSet or chart"),
+	Renew: advice.Hintf("renew the certificates in their Secret, then run: %s",
+		advice.Command("kubectl rollout restart statefulset NAME")),
 }
 
 // serviceName matches a URL whose host is a name of cluster DNS. A pod of a StatefulSet is NAME-N.SERVICE.NAMESPACE.svc,
@@ -35,9 +38,9 @@ func (c Commands) ForMembersAt(urls ...string) Commands {
 func (c Commands) InPods() bool { return c.manager == statefulSet }
 
 // remedyInPods is [Commands.Remedy] for members in pods. etcdha can change these members, so the usual advice holds.
-func remedyInPods(code, usual string) string {
+func remedyInPods(code string, usual advice.Hint) advice.Hint {
 	if slices.Contains(wrongData, code) {
-		return usual + "\n" + statefulSet.Members
+		return advice.Lines(usual, statefulSet.Members)
 	}
 	return usual
 }

@@ -2,9 +2,9 @@ package installer
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -29,12 +29,13 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		Unshared:      []string{"write-kubeconfig", "kubeconfig-output", "log", "cluster-reset"},
 		WorkDir:       server,
 
-		Log: "journalctl -u " + unit,
-		Members: "to change etcd members, add or remove " + name + " servers. To remove a server, run kubectl delete node NAME. " +
-			"To add a server, set server: and token: in " + config,
-		Configure: "with " + name + ", set flags under etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
-		Renew: fmt.Sprintf("run on one server at a time: systemctl stop %s && %s certificate rotate && systemctl start %[1]s",
-			unit, word),
+		Log: advice.Command("journalctl -u " + unit),
+		Members: advice.Hintf("to change etcd members, add or remove %s servers. To remove a server, run %s. "+
+			"To add a server, set server: and token: in %s", name, advice.Command("kubectl delete node NAME"), config),
+		Configure: advice.Hintf("with %s, set flags under etcd-arg, kube-apiserver-arg and so on in %s, then: %s",
+			name, config, advice.Command("systemctl restart "+unit)),
+		Renew: advice.Hintf("run on one server at a time: %s",
+			advice.Commandf("systemctl stop %s && %s certificate rotate && systemctl start %[1]s", unit, word)),
 		Recovery: rancherRecovery(name, root, unit, config, joinPort),
 	}
 }
@@ -49,7 +50,7 @@ func rke2(root, _ string) *Installer {
 	root = cmp.Or(root, "/var/lib/rancher/rke2")
 	i := rancher("RKE2", root, "rke2-server", "9345")
 	i.Units = "rke2-server"
-	i.Log = "tail /var/log/pods/kube-system_etcd-*/etcd/*.log"
+	i.Log = advice.Command("tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
 	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // stopping the unit leaves RKE2's pods running
 	return i
 }
@@ -57,6 +58,7 @@ func rke2(root, _ string) *Installer {
 // k0s describes a k0s installation. It is based on pkg/backup and pkg/component/controller/etcd.go of k0s.
 func k0s(root, _ string) *Installer {
 	const config = "/etc/k0s/k0s.yaml"
+	const restart advice.Command = "systemctl restart k0scontroller"
 	root = cmp.Or(root, "/var/lib/k0s")
 	pki := root + "/pki"
 
@@ -70,12 +72,13 @@ func k0s(root, _ string) *Installer {
 		Unshared:   []string{"token-file", "spec.extensions", "spec.network", "spec.workerProfiles"},
 		WorkDir:    root,
 
-		Log: "journalctl -u k0scontroller",
-		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave --peer-address ADDRESS. " +
-			"To add a controller, join it with a token from k0s token create --role=controller",
-		Configure: "with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config +
-			", then: systemctl restart k0scontroller",
-		Renew:    "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
+		Log: advice.Command("journalctl -u k0scontroller"),
+		Members: advice.Hintf("to change etcd members, add or remove k0s controllers. To remove a controller, run %s. "+
+			"To add a controller, join it with a token from %s",
+			advice.Command("k0s etcd leave --peer-address ADDRESS"), advice.Command("k0s token create --role=controller")),
+		Configure: advice.Hintf("with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in %s, then: %s",
+			config, restart),
+		Renew:    advice.Hintf("k0s renews the certificate at each start; run on one controller at a time: %s", restart),
 		Recovery: k0sRecovery(root),
 	}
 }
@@ -84,10 +87,11 @@ func talos(_, _ string) *Installer {
 	return &Installer{
 		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, NeedsBump: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
 
-		Log:       "talosctl logs etcd",
-		Members:   "to change etcd members, add or remove Talos control-plane nodes: talosctl etcd members, talosctl reset",
-		Configure: "with Talos, set flags under cluster.etcd.extraArgs and so on in the machine configuration",
-		Renew:     "Talos renews the certificate: run talosctl reboot on one node at a time",
+		Log: advice.Command("talosctl logs etcd"),
+		Members: advice.Hintf("to change etcd members, add or remove Talos control-plane nodes: %s, %s",
+			advice.Command("talosctl etcd members"), advice.Command("talosctl reset")),
+		Configure: advice.Prose("with Talos, set flags under cluster.etcd.extraArgs and so on in the machine configuration"),
+		Renew:     advice.Hintf("Talos renews the certificate: run %s on one node at a time", advice.Command("talosctl reboot")),
 	}
 }
 
@@ -96,10 +100,10 @@ func openShift(_, _ string) *Installer {
 		Name: "OpenShift", Page: "docs/openshift.md", RunsEtcd: true, Mark: "/etc/kubernetes/static-pod-resources/etcd-certs",
 		DataDir: "/var/lib/etcd",
 
-		Log:       "oc logs -n openshift-etcd -l app=etcd -c etcd",
-		Members:   "OpenShift's etcd operator changes members when you replace a control-plane machine",
-		Configure: "OpenShift's operators set the flags: oc edit etcd/cluster",
-		Renew:     "OpenShift's operators renew the certificate: oc get clusteroperators",
+		Log:       advice.Command("oc logs -n openshift-etcd -l app=etcd -c etcd"),
+		Members:   advice.Prose("OpenShift's etcd operator changes members when you replace a control-plane machine"),
+		Configure: advice.Hintf("OpenShift's operators set the flags: %s", advice.Command("oc edit etcd/cluster")),
+		Renew:     advice.Hintf("OpenShift's operators renew the certificate: %s", advice.Command("oc get clusteroperators")),
 	}
 }
 
@@ -111,10 +115,11 @@ func kubespray(_, _ string) *Installer {
 		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
 		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, CAKey: ssl + "/ca-key.pem", Reissued: ssl + "/node-*.pem",
 
-		Members: "Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) " +
-			"from the etcd group in its inventory. Update that group too, and set etcd_member_name for each host",
-		Configure: "with Kubespray, put the setting in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, " +
-			"kube_kubeadm_apiserver_extra_args and so on",
-		Renew: `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,
+		Members: advice.Prose("Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) " +
+			"from the etcd group in its inventory. Update that group too, and set etcd_member_name for each host"),
+		Configure: advice.Prose("with Kubespray, put the setting in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, " +
+			"kube_kubeadm_apiserver_extra_args and so on"),
+		Renew: advice.Hintf("with Kubespray: %s",
+			advice.Command(`ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`)),
 	}
 }

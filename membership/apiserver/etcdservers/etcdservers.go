@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -57,10 +58,10 @@ type File struct {
 
 	// Restart is the shell command that restarts kube-apiserver so that it reads the file again. It is empty if kubelet
 	// handles the restart or if no command is known.
-	Restart string
+	Restart advice.Command
 
 	// Log is the path of kube-apiserver's log, or a command that shows the log. It is empty if unknown.
-	Log string
+	Log advice.Command
 
 	mounts     []mount
 	variables  map[string]string // variables set by the unit or environment file
@@ -86,7 +87,7 @@ type Refusal struct {
 	Reason string // for example, "is a shell script"
 
 	// Instead is a hint that describes another way to change the server list.
-	Instead string
+	Instead advice.Hint
 
 	stacked bool // etcd is stacked, so there is no list to change
 }

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
@@ -17,7 +18,7 @@ func refuseForeign(src *source) error {
 	content := uncommented(src.data)
 	for _, o := range owners {
 		if o.owns(src.path, content) {
-			return src.refuse(0, o.reason, o.instead)
+			return &Refusal{Path: src.path, Reason: o.reason, Instead: o.instead}
 		}
 	}
 
@@ -79,9 +80,10 @@ var (
 
 // owner describes another system, such as k3s, that manages its own files. Its files are recognized by path or by content.
 type owner struct {
-	path, content   *regexp.Regexp
-	extraContent    *regexp.Regexp // optional second pattern that the content must match
-	reason, instead string
+	path, content *regexp.Regexp
+	extraContent  *regexp.Regexp // optional second pattern that the content must match
+	reason        string
+	instead       advice.Hint
 }
 
 // owns reports whether a file belongs to this system.
@@ -109,99 +111,110 @@ var owners = []owner{
 	{
 		path:    regexp.MustCompile(`/run/systemd/(generator(\.early|\.late)?|transient)/`),
 		reason:  "is a generated unit",
-		instead: generatedInstead,
+		instead: advice.Prose(generatedInstead),
 	}, {
 		path:    regexp.MustCompile(`^/nix/store/`),
 		content: regexp.MustCompile(`(?m)^(ExecStart|Environment)=.*/nix/store/`),
 		reason:  "is built by NixOS",
-		instead: "change services.kubernetes.apiserver.etcd.servers in the NixOS configuration, and rebuild",
+		instead: advice.Prose("change services.kubernetes.apiserver.etcd.servers in the NixOS configuration, and rebuild"),
 	}, {
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/rke2/|/rke2-(server|agent)\.(service|env)$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/rke2\b|^RKE2_[A-Z_]+=|rancher/hardened-kubernetes|/var/lib/rancher/rke2\b`),
 		reason:  "belongs to RKE2, which writes its control-plane manifests itself",
-		instead: "add or remove RKE2 server nodes to change the etcd members. " +
-			"Each apiserver uses its local member. The settings are in /etc/rancher/rke2/config.yaml",
+		instead: advice.Prose("add or remove RKE2 server nodes to change the etcd members. " +
+			"Each apiserver uses its local member. The settings are in /etc/rancher/rke2/config.yaml"),
 	}, {
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/k3s/|/k3s(-agent)?\.service(\.env)?$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/k3s\b|^K3S_[A-Z_]+=|--datastore-endpoint\b|/k3s($|[\s"'])`),
 		reason:  "belongs to k3s, which runs kube-apiserver within its own process",
-		instead: "for an external etcd, set --datastore-endpoint (datastore-endpoint in /etc/rancher/k3s/config.yaml) and restart k3s. " +
-			"For the embedded etcd, add or remove server nodes",
+		instead: advice.Prose("for an external etcd, set --datastore-endpoint (datastore-endpoint in /etc/rancher/k3s/config.yaml) " +
+			"and restart k3s. For the embedded etcd, add or remove server nodes"),
 	}, {
 		content: topKey(`datastore-endpoint|etcd-arg|kube-apiserver-arg|etcd-snapshot-[a-z-]+`),
 		reason:  "is a k3s or RKE2 configuration file",
-		instead: "for an external etcd, change datastore-endpoint by hand and restart the service. " +
-			"For the embedded etcd, add or remove server nodes",
+		instead: advice.Prose("for an external etcd, change datastore-endpoint by hand and restart the service. " +
+			"For the embedded etcd, add or remove server nodes"),
 	}, {
 		path:    regexp.MustCompile(`/var/snap/microk8s/|/snap\.microk8s\.[^/]*$`),
 		content: regexp.MustCompile(`/var/snap/microk8s/|\$\{?SNAP_(DATA|COMMON)\b`),
 		reason:  "belongs to MicroK8s",
-		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then run `microk8s stop` and `microk8s start`. " +
-			"With the default datastore (dqlite), add and remove nodes with `microk8s join` and `microk8s remove-node`",
+		instead: advice.Hintf("change /var/snap/microk8s/current/args/kube-apiserver by hand, then run `%s` and `%s`. "+
+			"With the default datastore (dqlite), add and remove nodes with `%s` and `%s`",
+			advice.Command("microk8s stop"), advice.Command("microk8s start"),
+			advice.Command("microk8s join"), advice.Command("microk8s remove-node")),
 	}, {
 		path:    regexp.MustCompile(`/var/lib/k0s/|/etc/k0s/|/k0s(controller|worker)\.service$`),
 		content: regexp.MustCompile(`(?m)\bapiVersion["']?:\s*["']?[a-z0-9.]*k0sproject\.io/|^ExecStart=\S*/k0s\b`),
 		reason:  "belongs to k0s, which starts kube-apiserver itself",
-		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the k0s configuration and restart k0s. " +
-			"For the built-in etcd, add or remove controllers (`k0s etcd leave`)",
+		instead: advice.Hintf("for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the k0s configuration "+
+			"and restart k0s. For the built-in etcd, add or remove controllers (`%s`)",
+			advice.Command("k0s etcd leave")),
 	}, {
 		content:      regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
 		extraContent: regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
 		reason:       "is a Talos machine configuration, and Talos sets the server list itself",
-		instead: "let Talos manage the server list. " +
-			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: advice.Hintf("let Talos manage the server list. "+
+			"To change the etcd members, add or remove control plane nodes (`%s`, `%s`)",
+			advice.Command("talosctl etcd members"), advice.Command("talosctl reset")),
 	}, {
 		content:      topKey(`cluster`),
 		extraContent: regexp.MustCompile(`(?m)^ +apiServer:`),
 		reason:       "is a patch for a Talos machine configuration, and Talos sets the server list itself",
-		instead: "remove the server list from the patch, and let Talos manage the list. " +
-			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: advice.Hintf("remove the server list from the patch, and let Talos manage the list. "+
+			"To change the etcd members, add or remove control plane nodes (`%s`, `%s`)",
+			advice.Command("talosctl etcd members"), advice.Command("talosctl reset")),
 	}, {
 		content: regexp.MustCompile(`\btalos\.dev/config-version\b`),
 		reason:  "belongs to Talos, which writes its control-plane manifests itself",
-		instead: "let Talos manage the server list. " +
-			"To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: advice.Hintf("let Talos manage the server list. "+
+			"To change the etcd members, add or remove control plane nodes (`%s`, `%s`)",
+			advice.Command("talosctl etcd members"), advice.Command("talosctl reset")),
 	}, {
 		path: regexp.MustCompile(`/etc/kubernetes/static-pod-resources/`),
 		content: regexp.MustCompile(
 			`["']?namespace["']?: *["']?openshift-kube-apiserver\b|["']?apiServerArguments["']?:|\bapiVersion["']?: *["']?[a-z.]+\.openshift\.io/`),
 		reason: "belongs to OpenShift, whose operators manage this file",
-		instead: "follow OpenShift's procedure to replace the control plane machine or member. " +
-			"The etcd and kube-apiserver operators then update the list",
+		instead: advice.Prose("follow OpenShift's procedure to replace the control plane machine or member. " +
+			"The etcd and kube-apiserver operators then update the list"),
 	}, {
 		content: regexp.MustCompile(`\bapiVersion["']?: *["']?kops\.k8s\.io/|\bdns\.alpha\.kubernetes\.io/(internal|external)\b|` +
 			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // matches kOps clusters without DNS records
-		reason:  "belongs to kOps, which rewrites each node's manifests at every boot",
-		instead: "change the cluster with `kops edit cluster`, `kops update cluster --yes` and `kops rolling-update cluster --yes`",
+		reason: "belongs to kOps, which rewrites each node's manifests at every boot",
+		instead: advice.Hintf("change the cluster with `%s`, `%s` and `%s`",
+			advice.Command("kops edit cluster"), advice.Command("kops update cluster --yes"), advice.Command("kops rolling-update cluster --yes")),
 	}, {
 		content: apiGroup(`gardener\.cloud`),
 		reason:  "belongs to Gardener",
-		instead: "let Gardener manage the server list. A shoot's control plane runs in the seed cluster, where etcd-druid manages etcd",
+		instead: advice.Prose("let Gardener manage the server list. " +
+			"A shoot's control plane runs in the seed cluster, where etcd-druid manages etcd"),
 	}, {
 		content: apiGroup(`cluster\.x-k8s\.io`),
 		reason:  "belongs to Cluster API",
-		instead: "for an external etcd, " +
+		instead: advice.Prose("for an external etcd, " +
 			"change spec.kubeadmConfigSpec.clusterConfiguration.etcd.external.endpoints of the KubeadmControlPlane in the management cluster. " +
-			"This replaces the machines. For a stacked etcd, add or remove machines",
+			"This replaces the machines. For a stacked etcd, add or remove machines"),
 	}, {
 		content:      topKey(`services`),
 		extraContent: regexp.MustCompile(`(?m)^ +kube-api:`),
 		reason:       "is an RKE cluster.yml",
-		instead:      "edit nodes or services.etcd.external_urls in this file, then run `rke up`",
+		instead: advice.Hintf("edit nodes or services.etcd.external_urls in this file, then run `%s`",
+			advice.Command("rke up")),
 	}, {
 		path:    regexp.MustCompile(`/(group_vars|host_vars)/`),
 		content: topKey(`etcd_access_addresses|etcd_deployment_type|etcd_hosts|kube_apiserver_[a-z_]+`),
 		reason:  "contains Kubespray's Ansible variables",
-		instead: "change the inventory and run the playbook that adds or removes the node; " +
-			"afterwards `etcdha apiserver show --file` shows the result",
+		instead: advice.Hintf("change the inventory and run the playbook that adds or removes the node; "+
+			"afterwards `%s` shows the result",
+			advice.Command("etcdha apiserver show --file FILE")),
 	}, {
 		content:      topKey(`services`),
 		extraContent: regexp.MustCompile(`(?m)^ +image:`),
 		reason:       "is a Docker Compose file",
-		instead:      "edit the file by hand and run `docker compose up -d`, one host at a time",
+		instead: advice.Hintf("edit the file by hand and run `%s`, one host at a time",
+			advice.Command("docker compose up -d")),
 	}, {
 		content: regexp.MustCompile(`(?m)^#cloud-config\b|^variant: *["']?(fcos|flatcar|openshift)\b|^\s*\{?\s*"ignition" *: *\{`),
 		reason:  "configures a machine at its first boot (cloud-init, Butane or Ignition), and is not read again",
-		instead: "change the apiserver's file on the machine. For new machines, also edit this file by hand",
+		instead: advice.Prose("change the apiserver's file on the machine. For new machines, also edit this file by hand"),
 	},
 }

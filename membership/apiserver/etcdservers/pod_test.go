@@ -146,7 +146,7 @@ func refused(t *testing.T, err error, reason string) {
 		t.Fatalf("%v is not a refusal", err)
 	}
 	expect.Contains(t, err, reason)
-	if refusal.Instead == "" {
+	if refusal.Instead.IsZero() {
 		t.Errorf("got no hint with the refusal %q, want one", err)
 	}
 	if !strings.HasPrefix(refusal.Path, "/") {

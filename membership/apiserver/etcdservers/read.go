@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
@@ -101,7 +102,7 @@ func (s *source) line(at int) int { return 1 + strings.Count(s.data[:at], "\n") 
 
 // refuse returns a refusal to edit the file. line is 0 if the refusal concerns the whole file.
 func (s *source) refuse(line int, reason, instead string) *Refusal {
-	return &Refusal{Path: s.path, Line: line, Reason: reason, Instead: instead}
+	return &Refusal{Path: s.path, Line: line, Reason: reason, Instead: advice.Prose(instead)}
 }
 
 // reader recognizes and reads one file format. To support a new format, add an entry to readers.
@@ -154,7 +155,8 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 // returned unchanged.
 func convertUnitError(err error) error {
 	if e, ok := errors.AsType[*systemdunit.Error](err); ok {
-		return &Refusal{Path: e.Path, Line: e.Line, Reason: e.Reason, Instead: cmp.Or(e.Hint, "pass the file that contains "+FlagName)}
+		instead := advice.Prose(cmp.Or(e.Hint, "pass the file that contains "+FlagName))
+		return &Refusal{Path: e.Path, Line: e.Line, Reason: e.Reason, Instead: instead}
 	}
 	if errors.Is(err, systemdunit.ErrMasked) {
 		return fmt.Errorf("%w: %w", err, ErrNotFound)

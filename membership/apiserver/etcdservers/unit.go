@@ -10,6 +10,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
@@ -126,8 +127,8 @@ func (s service) readCommand(c systemdunit.Command) (*File, error) {
 		f.Unit = s.Name
 	}
 	if name, err := syntax.Quote(f.Unit, syntax.LangPOSIX); err == nil && f.Unit != "" {
-		f.Restart = "systemctl daemon-reload && systemctl restart " + name
-		f.Log = "journalctl -u " + name
+		f.Restart = advice.Command("systemctl daemon-reload && systemctl restart " + name)
+		f.Log = advice.Command("journalctl -u " + name)
 	}
 
 	return f, s.check(c, f.candidates, value)

@@ -220,7 +220,7 @@ func TestForeignFiles(t *testing.T) {
 			t.Errorf("%s: %v, %v", h.name, f, err)
 			continue
 		}
-		if refusal.Instead == "" {
+		if refusal.Instead.IsZero() {
 			t.Errorf("%s: the refusal names no other way", h.name)
 		}
 		fmt.Fprintf(&got, "%s\n  %v\n  %s\n", h.name, refusal, refusal.Instead)

@@ -209,7 +209,7 @@ func TestRefusedUnits(t *testing.T) {
 			if !errors.As(err, &refusal) || !errors.Is(err, fail.ErrUnsafe) {
 				t.Fatalf("%+v, %v", f, err)
 			}
-			if !strings.Contains(err.Error(), c.reason) || refusal.Instead == "" {
+			if !strings.Contains(err.Error(), c.reason) || refusal.Instead.IsZero() {
 				t.Errorf("%v; instead: %s", err, refusal.Instead)
 			}
 		})

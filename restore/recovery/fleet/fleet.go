@@ -217,6 +217,7 @@ func (f *Fleet) fetchReport(ctx context.Context, c *hostConn, q recovery.Query) 
 		h.Backup = old.Backup
 		h.BackupErr = old.BackupErr
 		h.BackupHint = old.BackupHint
+		h.BackupCommands = old.BackupCommands
 		h.IsNameShared = old.IsNameShared
 	case f.mayGetStores(c):
 		r = f.withStores(r, c, f.allStores()...)

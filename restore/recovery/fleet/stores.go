@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
@@ -62,7 +63,7 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy", "--cluster="+on.Backup.Name), c, f.allStores()...)
 	if _, err := c.Run(ctx, r, progress); err != nil {
 		f.Log.Warn("the new backup could not be copied to all stores", "error", err, "hint",
-			"when the stores work again: etcdha snapshot save")
+			advice.Hintf("when the stores work again: %s", advice.Command("etcdha snapshot save")))
 	}
 	return context.Cause(ctx)
 }

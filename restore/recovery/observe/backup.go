@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -86,13 +87,14 @@ func withoutMiddle(all []status.Backup) (kept []status.Backup) {
 // alternatives describes the backups that the operator may want in place of the newest state.
 func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Alternative) {
 	add := func(brief, format string, args ...any) {
-		all = append(all, recovery.Alternative{Brief: brief, Detail: fmt.Sprintf(format, args...)})
+		detail := advice.Hintf(format, args...)
+		all = append(all, recovery.Alternative{Brief: brief, Detail: detail.Text, Commands: detail.Commands})
 	}
 
 	if b := choice.Outlived(); b != nil && !b.HasLostKubernetes(choice.Backup) {
 		add("the newer, suspicious backup "+b.ID,
-			"suspicious backups of more than a day: the newest is %[1]s, which %[2]s. To use it, first run: etcdha snapshot accept %[1]s",
-			b.ID, b.Suspicious)
+			"suspicious backups of more than a day: the newest is %s, which %s. To use it, first run: %s",
+			b.ID, b.Suspicious, advice.Command("etcdha snapshot accept "+b.ID))
 	}
 
 	// Best effort: credentials may cover only one cluster name.
@@ -109,11 +111,11 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage)
 	}
 
-	const byFile = "To use it, run: etcdha snapshot get %[1]s backup.db && etcdha recover backup.db"
 	slices.SortFunc(moved, func(a, b *snapshot.Backup) int { return b.Started.Compare(a.Started) })
 	for _, b := range moved {
 		add("backup "+b.ID+" from other addresses",
-			"backup %[1]s from %[2]s, the last before the addresses changed. "+byFile, b.ID, b.Writer())
+			"backup %s from %s, the last before the addresses changed. To use it, run: %s",
+			b.ID, b.Writer(), advice.Commandf("etcdha snapshot get %s backup.db && etcdha recover backup.db", b.ID))
 	}
 	return all
 }

@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeobject"
@@ -183,9 +184,9 @@ func queryOwnMember(ctx context.Context, all clients, e *recovery.Etcd) {
 		}
 	})
 
-	hint := "no data loss was detected; check that this command works on that host: etcdha member status"
+	hint := advice.Hintf("no data loss was detected; check that this command works on that host: %s", advice.Command("etcdha member status"))
 	if isDenied(err) {
-		hint = "etcd asks for a login: add --user NAME for a user with the root role"
+		hint = advice.Prose("etcd asks for a login: add --user NAME for a user with the root role")
 	}
 	if err != nil {
 		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("etcd is running, but connecting to %s with %s failed: %w",

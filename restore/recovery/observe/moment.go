@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/source"
@@ -23,9 +24,10 @@ func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*sourc
 		return choice, err
 	}
 
-	hint := "to list all restorable moments: etcdha snapshot list --history"
+	hint := advice.Hintf("to list all restorable moments: %s", advice.Command("etcdha snapshot list --history"))
 	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
-		hint = "to restore the last backup before that time, use: --at " + before.Backup.ID + "\nthe change log may have a later moment; " + hint
+		hint = advice.Hintf("to restore the last backup before that time, use: --at %s\nthe change log may have a later moment; %s",
+			before.Backup.ID, hint)
 	}
 	return nil, fail.WithHint(fail.Usagef("neither the change log nor a backup covers that moment"), "%s", hint)
 }

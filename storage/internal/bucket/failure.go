@@ -6,13 +6,14 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // Failure annotates the error of a request. It adds the hint unless it is empty, and marks the error as
 // [fail.ErrPermanent] if isPermanent is true.
-func Failure(err error, hint string, isPermanent bool) error {
-	if hint != "" {
+func Failure(err error, hint advice.Hint, isPermanent bool) error {
+	if !hint.IsZero() {
 		err = fail.WithHint(err, "%s", hint)
 	}
 	if isPermanent {

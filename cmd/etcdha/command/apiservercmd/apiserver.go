@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -56,10 +57,10 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("cannot find the apiserver's manifest or systemd unit: %w", err)
 	case len(names) == 0:
-		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s --file FILE", c.Name)
+		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s", advice.Command(c.Name+" --file FILE"))
 	case len(names) > 1:
 		return "", fail.WithHint(fail.Usagef("found more than one file that configures kube-apiserver: %s", strings.Join(names, ", ")),
-			"%s --file FILE", c.Name)
+			"%s", advice.Command(c.Name+" --file FILE"))
 	}
 	return filepath.Abs(names[0])
 }
@@ -144,7 +145,7 @@ func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdserve
 
 // restartFunc returns the function that restarts the apiserver, or nil if no explicit restart is needed.
 func (o *siteOptions) restartFunc(c *cmdline.Call, f *etcdservers.File) (func(context.Context) error, error) {
-	command := f.Restart
+	command := string(f.Restart)
 	switch {
 	case len(f.Args) == 0 && f.Form != etcdservers.KubeadmConfig:
 		return nil, fail.WithHint(fail.Usagef("%s does not contain the kube-apiserver command line", f.Path), "%s",

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -146,8 +147,8 @@ func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdser
 // logs each distinct warning only once.
 func (o *siteOptions) configUpdate(c *cmdline.Call, f *etcdservers.File) func(context.Context, []string) error {
 	logged := make(map[string]bool)
-	report := func(what, hint string) {
-		if hint == "" {
+	report := func(what string, hint advice.Hint) {
+		if hint.IsZero() {
 			c.Log.Info(what)
 		} else if !logged[what] {
 			c.Log.Warn(what, "hint", hint)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/url"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -13,7 +14,7 @@ import (
 )
 
 // kubeadmReporter prints or logs a message about kubeadm's configuration. hint is empty unless an operator has to act.
-type kubeadmReporter func(what, hint string)
+type kubeadmReporter func(what string, hint advice.Hint)
 
 // updateKubeadm writes the list of etcd servers to kubeadm's configuration in the cluster. "kubeadm upgrade" regenerates
 // the apiserver's manifest from that configuration. In two cases, updateKubeadm only prints advice: if the configuration
@@ -30,7 +31,7 @@ func (o *siteOptions) updateKubeadm(ctx context.Context, f *etcdservers.File, se
 	if client == nil {
 		if f.Form == etcdservers.StaticPod { // kubeadm runs apiservers only as static pods
 			report("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will restore the old list of etcd servers",
-				"--kubeconfig FILE")
+				advice.Prose("--kubeconfig FILE"))
 		}
 		return nil
 	}
@@ -45,7 +46,7 @@ func (o *siteOptions) updateKubeadm(ctx context.Context, f *etcdservers.File, se
 		report(err.Error(), fail.Hint(err))
 		return nil
 	case err == nil && changed:
-		report("kubeadm's configuration in the cluster was also updated", "")
+		report("kubeadm's configuration in the cluster was also updated", advice.Hint{})
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/cri"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -212,7 +213,7 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 
 // updateConfig updates kubeadm's configuration, or warns that kubeadm upgrade would undo the change.
 func (r *rewiring) updateConfig(ctx context.Context, f *etcdservers.File) error {
-	report := func(what, hint string) {
+	report := func(what string, hint advice.Hint) {
 		console.Printf(r.Stderr, "   %s\n", what)
 		console.PrintIndented(r.Stderr, "   ", hint)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
@@ -57,7 +58,7 @@ func (r *rewiring) printChanged() error {
 		return err
 	}
 
-	console.PrintNext(r.Stdout, "etcdha apiserver show%s", repeatApiserver(r.Call))
+	console.PrintNext(r.Stdout, advice.Command("etcdha apiserver show"+repeatApiserver(r.Call)))
 	return nil
 }
 
@@ -76,7 +77,7 @@ func (r *rewiring) printFailureHints(err error) {
 	if r.File.Log != "" {
 		console.Printf(r.Stderr, "the apiserver's log: %s\n", r.File.Log)
 	}
-	console.PrintNext(r.Stderr, "etcdha apiserver show%s", repeatApiserver(r.Call))
+	console.PrintNext(r.Stderr, advice.Command("etcdha apiserver show"+repeatApiserver(r.Call)))
 }
 
 // printChange prints a diff of the change if the output format is human-readable.

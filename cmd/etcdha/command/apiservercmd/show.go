@@ -3,7 +3,6 @@ package apiservercmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -66,7 +66,7 @@ type shownMembers struct {
 	InStep  bool                `json:"inStep"`
 	Servers []string            `json:"servers"` // the server list that matches the current members
 	LeftOut []apiserver.LeftOut `json:"leftOut,omitempty"`
-	Trouble string              `json:"trouble,omitempty"` // why the correct list is unknown, or why the apiserver is not using it
+	Trouble advice.Hint         `json:"trouble,omitzero"` // why the correct list is unknown, or why the apiserver is not using it
 }
 
 func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
@@ -121,7 +121,9 @@ func (o *showOptions) observe(ctx context.Context, c *cmdline.Call, f *etcdserve
 	membership, err := etcd.Observe(ctx)
 	switch {
 	case errors.Is(err, fail.ErrUnsafe): // the servers have different data
-		shown.Members = &shownMembers{Trouble: err.Error() + "; " + strings.ReplaceAll(fail.Hint(err), "\n", "; ")}
+		hint := fail.Hint(err)
+		hint.Text = strings.ReplaceAll(hint.Text, "\n", "; ")
+		shown.Members = &shownMembers{Trouble: advice.Hintf("%v; %s", err, hint)}
 		return shown, nil
 	case err != nil:
 		shown.Trouble = err.Error()
@@ -152,10 +154,7 @@ func (m *shownMembers) checkRunning(ctx context.Context, f *etcdservers.File) {
 	site := apiserver.Site{Host: apiserver.NewHost(), Prober: apiserver.NewProber(f), Own: apiserver.OwnAddress(f)}
 	if err := site.Serving(ctx, f); errors.Is(err, apiserver.ErrOldList) {
 		m.InStep = false
-		m.Trouble = err.Error()
-		if hint := fail.Hint(err); hint != "" {
-			m.Trouble += "; " + hint
-		}
+		m.Trouble = advice.Join("; ", advice.Prose(err.Error()), fail.Hint(err))
 	}
 }
 
@@ -163,7 +162,7 @@ func (m *shownMembers) checkRunning(ctx context.Context, f *etcdservers.File) {
 func compare(w apiserver.Wish) *shownMembers {
 	choice, err := apiserver.Choose(w)
 	if err != nil {
-		return &shownMembers{Trouble: err.Error()}
+		return &shownMembers{Trouble: advice.Prose(err.Error())}
 	}
 
 	return &shownMembers{
@@ -200,7 +199,7 @@ func askServers(ctx context.Context, dialer apiserver.Dialer, servers []string) 
 func printShown(c *cmdline.Call, s *shownFile) {
 	w := c.Stdout
 	row := func(name, format string, args ...any) {
-		console.Printf(w, "%-9s %s\n", name, fmt.Sprintf(format, args...))
+		console.Printf(w, "%-9s %s\n", name, advice.Hintf(format, args...))
 	}
 
 	row("file", "%s", s.File)
@@ -236,7 +235,7 @@ func printAgreement(c *cmdline.Call, s *shownFile, row func(name, format string,
 	switch m := s.Members; {
 	case m == nil:
 		row("members", "%s  %s", console.Paint(w, console.Yellow, "unknown"), s.Trouble)
-	case m.Trouble != "":
+	case !m.Trouble.IsZero():
 		row("members", "%s  %s", console.Paint(w, console.Red, "FAIL"), m.Trouble)
 	case m.InStep:
 		row("members", "%s  the list is up to date", console.Paint(w, console.Green, "ok"))
@@ -250,7 +249,7 @@ func printAgreement(c *cmdline.Call, s *shownFile, row func(name, format string,
 	for _, l := range s.Members.LeftOut {
 		row("", "%s", console.Paint(w, console.Faint, l.What+" is omitted: it "+l.Reason))
 	}
-	if s.Members.Trouble == "" && !s.Members.InStep {
-		console.PrintNext(w, "etcdha apiserver rewire --from-members%s --dry-run", repeatApiserver(c))
+	if s.Members.Trouble.IsZero() && !s.Members.InStep {
+		console.PrintNext(w, advice.Commandf("etcdha apiserver rewire --from-members%s --dry-run", repeatApiserver(c)))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -97,7 +98,7 @@ func toExternal(f *etcdservers.File) (configChange, error) {
 	for _, server := range f.Servers {
 		if apiserver.TopologyOf([]string{server}, own) == apiserver.Stacked {
 			return nil, fail.WithHint(fail.Unsafef("the apiserver is still using etcd on this host (%s)", server),
-				"switch it to the external members first: etcdha apiserver rewire --etcd-servers LIST")
+				"switch it to the external members first: %s", advice.Command("etcdha apiserver rewire --etcd-servers LIST"))
 		}
 	}
 

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -79,7 +80,9 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 
 	for _, r := range report.Results {
 		for i := range r.Findings {
-			r.Findings[i].Remedy = option.AddTypedFlags(c, r.Findings[i].Remedy)
+			f := &r.Findings[i]
+			f.Remedy = option.AddTypedFlags(c, f.Remedy)
+			f.Commands = f.Remedy.Commands
 		}
 	}
 
@@ -161,7 +164,7 @@ func explain(_ context.Context, c *cmdline.Call, _ struct{}) error {
 
 	i := slices.IndexFunc(checks, func(check audit.Check) bool { return check.ID == id })
 	if i < 0 {
-		return fail.WithHint(fail.Usagef("unknown check %q", id), "etcdha audit explain")
+		return fail.WithHint(fail.Usagef("unknown check %q", id), "%s", advice.Command("etcdha audit explain"))
 	}
 
 	fmt.Fprintf(c.Stdout, "%s (%s)\n\nPasses if %s.\n\n%s\n", id, checks[i].Topic, checks[i].Title, checks[i].Why)

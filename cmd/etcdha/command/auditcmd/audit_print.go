@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -65,9 +66,9 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 			width = max(width, len(r.ID))
 		}
 	}
-	row := func(v audit.Verdict, name, line string) {
+	row := func(v audit.Verdict, name string, line advice.Hint) {
 		mark := auditMarks[v]
-		fmt.Fprintf(w, "  %s  %-*s  %s\n", console.Paint(w, mark.colour, mark.text), width, name, text.Line(line))
+		console.Printf(w, "  %s  %-*s  %s\n", console.Paint(w, mark.colour, mark.text), width, name, line)
 	}
 
 	// Print each root cause with its remedy, followed by its consequences. The results are already sorted that way.
@@ -77,16 +78,14 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 			if f.Cause != "" {
 				continue
 			}
-			row(f.Verdict, name, f.Text)
+			row(f.Verdict, name, advice.Prose(f.Text))
 			name = ""
 
 			// If consecutive findings share a remedy, print it only after the last finding.
-			if i+1 < len(r.Findings) && r.Findings[i+1].Remedy == f.Remedy {
+			if i+1 < len(r.Findings) && r.Findings[i+1].Remedy.Text == f.Remedy.Text {
 				continue
 			}
-			for line := range strings.Lines(f.Remedy) {
-				fmt.Fprintf(w, "        %-*s  %s\n", width, "", text.Line(strings.TrimSuffix(line, "\n")))
-			}
+			console.PrintIndented(w, fmt.Sprintf("        %-*s  ", width, ""), f.Remedy)
 		}
 
 		for _, c := range consequences(report, r.ID) {
@@ -98,7 +97,7 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 	for _, r := range report.Results {
 		switch {
 		case r.Verdict == audit.Passed && all:
-			row(r.Verdict, r.ID, r.Title)
+			row(r.Verdict, r.ID, advice.Prose(r.Title))
 		case r.Verdict == audit.Passed:
 			passed++
 		case r.Verdict == audit.Skipped:
@@ -109,17 +108,17 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 	// Unless --all is set, checks that are missing the same information share a row.
 	needs, ids := needsOf(report.Results)
 	for _, need := range needs {
-		if len(ids[need]) > 1 && !all {
-			row(audit.NotChecked, english.Plural(len(ids[need]), "check", ""), "need "+need)
+		if len(ids[need.Text]) > 1 && !all {
+			row(audit.NotChecked, english.Plural(len(ids[need.Text]), "check", ""), advice.Hintf("need %s", need))
 			continue
 		}
-		for _, id := range ids[need] {
-			row(audit.NotChecked, id, "needs "+need)
+		for _, id := range ids[need.Text] {
+			row(audit.NotChecked, id, advice.Hintf("needs %s", need))
 		}
 	}
 
 	if passed > 0 {
-		row(audit.Passed, english.Plural(passed, "check", ""), "--all shows them")
+		row(audit.Passed, english.Plural(passed, "check", ""), advice.Prose("--all shows them"))
 	}
 
 	printFailures(w, report.Losses)
@@ -149,7 +148,7 @@ func remedyOf(f audit.Finding) string {
 	if f.Cause != "" {
 		return "follows from " + f.Cause
 	}
-	return f.Remedy
+	return f.Remedy.Text
 }
 
 // anyChecked reports whether any check was run, or skipped on purpose.
@@ -159,17 +158,17 @@ func anyChecked(report *audit.Report) bool {
 
 // needsOf groups the checks that could not run by the information they are missing. It returns the distinct needs in
 // order, and the check ids for each need.
-func needsOf(results []audit.Result) (needs []string, ids map[string][]string) {
+func needsOf(results []audit.Result) (needs []advice.Hint, ids map[string][]string) {
 	ids = make(map[string][]string)
 	for _, r := range results {
 		if r.Verdict != audit.NotChecked {
 			continue
 		}
 
-		if ids[r.Note] == nil {
+		if ids[r.Note.Text] == nil {
 			needs = append(needs, r.Note)
 		}
-		ids[r.Note] = append(ids[r.Note], r.ID)
+		ids[r.Note.Text] = append(ids[r.Note.Text], r.ID)
 	}
 	return needs, ids
 }
@@ -177,9 +176,9 @@ func needsOf(results []audit.Result) (needs []string, ids map[string][]string) {
 // noteOf returns the reason why a check was not run.
 func noteOf(r *audit.Result) string {
 	if r.Verdict == audit.NotChecked {
-		return "needs " + r.Note
+		return "needs " + r.Note.Text
 	}
-	return r.Note
+	return r.Note.Text
 }
 
 var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "&", "&amp;", "<", "&lt;", "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "~", `\~`)
@@ -203,7 +202,7 @@ func writeMarkdown(w io.Writer, report *audit.Report) error {
 		}
 		if len(r.Findings) == 0 {
 			observed := r.Title
-			if r.Note != "" {
+			if !r.Note.IsZero() {
 				observed = noteOf(r)
 			}
 			line(r.Verdict, r, observed, "")

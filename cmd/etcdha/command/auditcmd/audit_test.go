@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/golden"
 	"github.com/etcdha/etcdha/internal/testing/manual"
@@ -27,25 +28,26 @@ func TestAuditForms(t *testing.T) {
 		Summary: "3 control-plane nodes, stacked etcd with 3 voters, behind api.example.com:6443",
 		Results: []audit.Result{
 			{Check: check("nodes-ready", "control plane", "all nodes are ready"), Verdict: audit.Failed, Findings: []audit.Finding{
-				{Verdict: audit.Failed, Text: "cp-2 is not ready", Remedy: "kubectl describe node cp-2"},
+				{Verdict: audit.Failed, Text: "cp-2 is not ready", Remedy: advice.Command("kubectl describe node cp-2").Hint()},
 			}},
 			{Check: check("apiservers-ready", "API access", "every apiserver is ready"), Verdict: audit.Failed, Findings: []audit.Finding{
-				{Verdict: audit.Failed, Text: "the apiserver of cp-2 is not ready", Remedy: "see its log", Cause: "nodes-ready"},
-				{Verdict: audit.Failed, Text: "the other apiserver of cp-2 is not ready", Remedy: "see its log", Cause: "nodes-ready"},
+				{Verdict: audit.Failed, Text: "the apiserver of cp-2 is not ready", Remedy: advice.Prose("see its log"), Cause: "nodes-ready"},
+				{Verdict: audit.Failed, Text: "the other apiserver of cp-2 is not ready", Remedy: advice.Prose("see its log"), Cause: "nodes-ready"},
 			}},
 			{Check: check("nodes-count", "control plane", "three or more control-plane nodes")},
-			{Check: check("nodes-zones", "control plane", "no zone has half of the nodes"), Verdict: audit.Skipped, Note: "one rack"},
+			{Check: check("nodes-zones", "control plane", "no zone has half of the nodes"), Verdict: audit.Skipped,
+				Note: advice.Prose("one rack")},
 			{Check: check("api-endpoint", "API access", "clients use a common address"), Verdict: audit.Failed, Findings: []audit.Finding{
 				{Verdict: audit.Failed, Text: "kubelet on <b>|w_2|</b>\x1b[31m uses https://10.0.0.11:6443",
-					Remedy: "in kubelet.conf: server: https://api.example.com:6443\nthen restart kubelet"},
+					Remedy: advice.Prose("in kubelet.conf: server: https://api.example.com:6443\nthen restart kubelet")},
 				{Verdict: audit.Warning, Text: `kubelet on w\|3 &lt; ~4~ uses https://10.0.0.12:6443`},
 			}},
 			{Check: check("endpoint-health", "API access", "the common address is healthy"),
-				Verdict: audit.NotChecked, Note: "an apiserver that is down"},
+				Verdict: audit.NotChecked, Note: advice.Prose("an apiserver that is down")},
 			{Check: check("backup-recent", "backups", "the newest backup is new"), Verdict: audit.NotChecked,
-				Note: "the backup store: pass --store"},
+				Note: advice.Prose("the backup store: pass --store")},
 			{Check: check("backup-verified", "backups", "a backup was verified"), Verdict: audit.NotChecked,
-				Note: "the backup store: pass --store"},
+				Note: advice.Prose("the backup store: pass --store")},
 			{Check: check("etcd-voters", "etcd", "the number of voters is odd"), Verdict: audit.Warning,
 				Findings: []audit.Finding{{Verdict: audit.Warning, Text: "4 voters can lose 1"}}},
 		},

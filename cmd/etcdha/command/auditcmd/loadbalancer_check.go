@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
@@ -102,11 +103,11 @@ func addressOf(typed string) string {
 
 // judgeFront evaluates the responses of a load balancer, and returns a remedy if something is wrong. host is the name
 // for which the certificates must be valid.
-func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy string) {
+func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy advice.Hint) {
 	checked = checkedFront{Connections: v.Connections, Servers: []checkedBackend{}, Unanswered: v.Unanswered, Passed: v.Unanswered == 0}
 	if v.Err != nil {
 		checked.Error = v.Err.Error()
-		remedy = "check that the load balancer is running and can reach the apiservers"
+		remedy = advice.Prose("check that the load balancer is running and can reach the apiservers")
 	}
 
 	for _, b := range v.Backends {

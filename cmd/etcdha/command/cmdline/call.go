@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -177,7 +178,7 @@ func (l *Line) Repeat(flags ...string) string {
 // that includes argDescription.
 func (l *Line) OneArg(argDescription string) (string, error) {
 	if len(l.Args) != 1 || l.Args[0] == "" {
-		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, argDescription), "%s --help", l.Name)
+		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, argDescription), "%s", HelpOf(l.Name))
 	}
 	return l.Args[0], nil
 }
@@ -202,4 +203,4 @@ func newConsole(c *cli.Context) console.Console {
 }
 
 // Retyped returns the command line as it was typed.
-func (c *Call) Retyped() string { return c.Name + c.Repeat(c.Flags...) }
+func (c *Call) Retyped() advice.Command { return advice.Command(c.Name + c.Repeat(c.Flags...)) }

@@ -135,7 +135,13 @@ func Logged(action cli.ActionFunc) cli.ActionFunc {
 		if !logsJSON(c) {
 			return err
 		}
-		NewLog(c).Error("the command has failed", "error", err.Error(), "hint", fail.Hint(err))
+
+		hint := fail.Hint(err)
+		attrs := []any{"error", err.Error(), "hint", hint}
+		if len(hint.Commands) > 0 {
+			attrs = append(attrs, "commands", hint.Commands)
+		}
+		NewLog(c).Error("the command has failed", attrs...)
 		return fail.As(ErrLogged, err)
 	}
 }

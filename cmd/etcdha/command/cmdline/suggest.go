@@ -2,13 +2,13 @@ package cmdline
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 	"github.com/xrash/smetrics"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -29,16 +29,22 @@ const maxSuggestions = 3
 // UnknownCommand returns the error for a word that is not one of the commands of a group. The hint suggests similar
 // commands, which may also come from other groups.
 func UnknownCommand(app *cli.App, group string, commands []*cli.Command, word string) error {
-	hint := didYouMean(suggest(app, group, commands, word)) + group + " --help lists the commands"
-	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)
+	var similar []advice.Hint
+	for _, path := range suggest(app, group, commands, word) {
+		similar = append(similar, advice.Command(path).Hint())
+	}
+	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s%s lists the commands", didYouMean(similar), HelpOf(group))
 }
 
-// didYouMean returns the question with which a hint begins, or "" without suggestions.
-func didYouMean(found []string) string {
+// HelpOf returns the line that shows the help of a command, such as "etcdha snapshot".
+func HelpOf(command string) advice.Command { return advice.Command(command + " --help") }
+
+// didYouMean returns the question with which a hint begins, or an empty hint without suggestions.
+func didYouMean(found []advice.Hint) advice.Hint {
 	if len(found) == 0 {
-		return ""
+		return advice.Hint{}
 	}
-	return fmt.Sprintf("did you mean %s? ", strings.Join(found[:min(len(found), maxSuggestions)], ", or "))
+	return advice.Hintf("did you mean %s? ", advice.Join(", or ", found[:min(len(found), maxSuggestions)]...))
 }
 
 // suggest returns the commands that the user may have meant by word. It prefers the closest spelling, and then commands

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"github.com/xrash/smetrics"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -27,15 +28,20 @@ const minFlagPart = 3
 // UnknownFlag returns the error for a flag that a command does not have. It suggests similar flags.
 func UnknownFlag(c *cli.Command, name string) error {
 	flags := c.VisibleFlags()
-	hint := c.HelpName + " --help lists the flags"
+	hint := advice.Hintf("%s lists the flags", HelpOf(c.HelpName))
 	if isGroup := len(c.Flags) == 0; isGroup {
-		hint = c.HelpName + " --help lists the commands"
+		hint = advice.Hintf("%s lists the commands", HelpOf(c.HelpName))
 		if _, ok := FlagsBelow(c)[name]; ok {
 			return fail.WithHint(fail.Usagef("%s needs a command", c.HelpName), "%s", hint)
 		}
 		Walk(c.Subcommands, func(below *cli.Command) { flags = append(flags, below.VisibleFlags()...) })
 	}
-	return fail.WithHint(fail.Usagef("unknown flag %s", Dashed(name)), "%s%s", didYouMean(suggestFlags(flags, name)), hint)
+
+	var similar []advice.Hint
+	for _, flag := range suggestFlags(flags, name) {
+		similar = append(similar, advice.Prose(flag))
+	}
+	return fail.WithHint(fail.Usagef("unknown flag %s", Dashed(name)), "%s%s", didYouMean(similar), hint)
 }
 
 // Dashed returns the name of a flag as the user types it.

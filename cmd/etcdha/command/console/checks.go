@@ -1,12 +1,11 @@
 package console
 
 import (
-	"fmt"
 	"io"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -29,15 +28,16 @@ func PrintCheck(w io.Writer, check snapshot.Check) {
 	}
 
 	took := Elapsed(w, time.Duration(check.Seconds*float64(time.Second)))
-	fmt.Fprintf(w, "  %s  %-15s %s%s\n", Paint(w, mark.colour, mark.text), check.Name, text.Line(check.Detail), took)
+	detail := advice.Hint{Text: check.Detail, Commands: check.Hint.Commands} // a detail may include the hint
+	Printf(w, "  %s  %-15s %s%s\n", Paint(w, mark.colour, mark.text), check.Name, detail, took)
 	if check.LacksKeys {
 		PrintIndented(w, "        ", installer.KeepKeys)
 	}
 }
 
 // PrintWarning prints a warning in the same columns as [PrintCheck].
-func PrintWarning(w io.Writer, name, detail string) {
-	fmt.Fprintf(w, "  %s  %-15s %s\n", Paint(w, Yellow, "warn"), name, text.Line(detail))
+func PrintWarning(w io.Writer, name string, detail advice.Hint) {
+	Printf(w, "  %s  %-15s %s\n", Paint(w, Yellow, "warn"), name, detail)
 }
 
 // PrintChecks prints one line for each check.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -54,8 +55,8 @@ func (h plainHandler) Handle(_ context.Context, r slog.Record) error {
 }
 
 // sentence formats a log message and its attributes as one line. The hint attributes are returned separately.
-func sentence(message string, attrs []slog.Attr) (line, hint string) {
-	var details, causes, hints []string
+func sentence(message string, attrs []slog.Attr) (line string, hint advice.Hint) {
+	var details, causes []string
 	for _, a := range attrs {
 		value := a.Value.Resolve()
 		if value.Any() == nil || value.String() == "" {
@@ -64,7 +65,7 @@ func sentence(message string, attrs []slog.Attr) (line, hint string) {
 
 		switch a.Key {
 		case "hint", "command":
-			hints = append(hints, value.String())
+			hint = advice.Lines(hint, advice.Hintf("%v", value.Any()))
 		case "error", "reason":
 			causes = append(causes, ": "+value.String())
 		default:
@@ -75,17 +76,19 @@ func sentence(message string, attrs []slog.Attr) (line, hint string) {
 	if len(details) > 0 {
 		message += " (" + strings.Join(details, ", ") + ")"
 	}
-	return text.Line(message + strings.Join(causes, "")), strings.Join(hints, "\n")
+	return text.Line(message + strings.Join(causes, "")), hint
 }
 
 // Hint returns the lines that show a hint on w, or "" for an empty hint. On a terminal, all lines are aligned.
-func Hint(w io.Writer, hint string) string {
+func Hint(w io.Writer, hint advice.Hint) string {
 	const head = "hint: "
-	if hint == "" {
+	if hint.IsZero() {
 		return ""
 	}
+
+	lines := Unbroken(w, hint)
 	if IsTerminal(w) {
-		hint = strings.ReplaceAll(hint, "\n", "\n"+strings.Repeat(" ", len(head)))
+		lines = strings.ReplaceAll(lines, "\n", "\n"+strings.Repeat(" ", len(head)))
 	}
-	return head + hint + "\n"
+	return head + lines + "\n"
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/olekukonko/tablewriter"
 	"github.com/olekukonko/tablewriter/tw"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -48,11 +49,16 @@ func PrintGrid(w io.Writer, header []string, rows [][]string) {
 }
 
 // Printf prints human-readable text. Line breaks in the arguments are escaped, so only the format can start a new line.
+// An argument that is an [advice.Command] is not wrapped, nor are the commands of an [advice.Hint].
 func Printf(w io.Writer, format string, args ...any) {
 	for i, arg := range args {
 		switch arg := arg.(type) {
 		case string:
 			args[i] = text.Line(arg)
+		case advice.Command:
+			args[i] = text.Line(Unbroken(w, arg.Hint()))
+		case advice.Hint:
+			args[i] = text.Line(Unbroken(w, arg))
 		case error:
 			args[i] = text.Line(arg.Error())
 		case fmt.Stringer:
@@ -62,24 +68,24 @@ func Printf(w io.Writer, format string, args ...any) {
 	fmt.Fprintf(w, format, args...)
 }
 
-// PrintIndented prints a text that may have several lines, such as a hint.
-func PrintIndented(w io.Writer, indent, lines string) {
-	for line := range strings.Lines(lines) {
+// PrintIndented prints a hint, or another text that may have several lines.
+func PrintIndented(w io.Writer, indent string, hint advice.Hint) {
+	for line := range strings.Lines(Unbroken(w, hint)) {
 		Printf(w, "%s%s\n", indent, strings.TrimSuffix(line, "\n"))
 	}
 }
 
 // PrintNext ends the output of a command with the next command to run.
-func PrintNext(w io.Writer, format string, args ...any) {
-	Printf(Verbatim(w), "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
+func PrintNext(w io.Writer, command advice.Command) {
+	Printf(Verbatim(w), "\n%s  %s\n", Paint(w, Faint, "next"), command)
 }
 
 // PrintThen is like [PrintNext], but prints an instruction before the command. The instruction may be "".
-func PrintThen(w io.Writer, first, command string) {
+func PrintThen(w io.Writer, first string, command advice.Command) {
 	if first != "" {
 		Printf(w, "\n%s", first)
 	}
-	PrintNext(w, "%s", command)
+	PrintNext(w, command)
 }
 
 // Size formats a number of bytes, such as "1.5 GiB".

@@ -16,19 +16,23 @@ import (
 type screen struct {
 	io.Writer
 	colour string    // placeholder for a color escape; random, so that printed text cannot forge it
+	space  string    // placeholder for a space inside a command; also random
 	held   *HeldText // buffers the output; nil without --quiet
 
 	verbatim bool // lines are never wrapped
 }
 
 // NewScreen returns a writer that escapes control characters before it writes to w.
-func NewScreen(w io.Writer) io.Writer { return &screen{Writer: w, colour: rand.Text()} }
+func NewScreen(w io.Writer) io.Writer {
+	return &screen{Writer: w, colour: rand.Text(), space: rand.Text()}
+}
 
 func (s *screen) Write(p []byte) (int, error) {
-	shown := strings.ReplaceAll(text.Lines(string(p)), s.colour, "\x1b[")
+	width := unlimited
 	if !s.verbatim && IsTerminal(s) {
-		shown = wrapLines(shown, Width(s))
+		width = Width(s)
 	}
+	shown := s.render(string(p), width)
 
 	if s.held != nil {
 		s.held.add(s.Writer, []byte(shown))
@@ -36,6 +40,20 @@ func (s *screen) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// unlimited is the width of a screen that does not wrap its lines.
+const unlimited = 0
+
+// render escapes a text, replaces its placeholders, and wraps its lines.
+func (s *screen) render(written string, width int) string {
+	shown := strings.ReplaceAll(text.Lines(written), s.colour, "\x1b[")
+	if width == unlimited {
+		return strings.ReplaceAll(shown, s.space, " ")
+	}
+
+	shown = wrapLines(strings.ReplaceAll(shown, s.space, noBreakSpace), width)
+	return strings.ReplaceAll(shown, noBreakSpace, " ")
 }
 
 // Unwrapped returns the writer that underlies a screen, for data that must not be escaped.
@@ -49,7 +67,7 @@ func Unwrapped(w io.Writer) io.Writer {
 // Unheld returns a screen that prints immediately, even with --quiet.
 func Unheld(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
-		return &screen{Writer: s.Writer, colour: s.colour, verbatim: s.verbatim}
+		return &screen{Writer: s.Writer, colour: s.colour, space: s.space, verbatim: s.verbatim}
 	}
 	return w
 }
@@ -57,7 +75,7 @@ func Unheld(w io.Writer) io.Writer {
 // Verbatim returns a screen that never wraps its lines, for tables, diffs, scripts and the contents of files.
 func Verbatim(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
-		return &screen{Writer: s.Writer, colour: s.colour, held: s.held, verbatim: true}
+		return &screen{Writer: s.Writer, colour: s.colour, space: s.space, held: s.held, verbatim: true}
 	}
 	return w
 }

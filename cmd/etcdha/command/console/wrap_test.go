@@ -3,10 +3,14 @@ package console
 import (
 	"bytes"
 	"errors"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 func TestWrappedLinesHaveAHangingIndent(t *testing.T) {
@@ -17,7 +21,6 @@ func TestWrappedLinesHaveAHangingIndent(t *testing.T) {
 		{"\x1b[33mwarning:\x1b[0m this store is nearly full, and has", "         12.5 MiB left"},
 		{"  2. 成员成员成员成员成员成员成员成员成员成员 is", "     down"},
 		{"  warn  backup-rehearsed  no backup was ever", "                          rehearsed"},
-		{"hint: if its host is gone:", "      etcdha member replace m2 NEW --peer-urls=URL,", "      or wait"},
 		{"On a control-plane node, etcdha connects as the", "apiserver does. Type yes: "},
 	} {
 		line := want[0]
@@ -31,28 +34,26 @@ func TestWrappedLinesHaveAHangingIndent(t *testing.T) {
 }
 
 func TestCommandsAreNeverBroken(t *testing.T) {
-	for _, command := range []string{
+	w := NewScreen(io.Discard).(*screen)
+	for _, command := range []advice.Command{
 		"etcdha member remove m2 --force-unsafe 'the disk, and the host: gone' --cluster in --yes",
 		"etcdha apiserver rewire --topology external  # on cp-1; or, if it leaves, repeat this",
-		"etcdha snapshot save --encrypt-to age1... --store /srv/a. --quiet",
-		"ETCDHA_STORE=/srv etcdha snapshot list",
-		"systemctl disable --now etcdha; rm -rf /etc/etcdha",
-		"chown -R etcdha: /var/backups && etcdha init",
-		"chattr -i /etc/kubernetes",
-		"install /root/etcdha /usr/local/bin && /usr/local/bin/etcdha init",
-		"(umask 077; env | grep -E '^(A|B)=' >>file)",
-		"(umask 077; openssl pkey -in key.pem -out NEW)",
-		`cd /d && find . -type f -exec sh -c 'etcdctl put "${1#.}" < "$1"' - {} \;`,
-		"[ -e b ] || if [ -e a ]; then mv a b; else mkdir -p b; fi",
-		"age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64",
+		"any-program that has. words, as in prose",
 		"some program \\\n  --with flags &&\n  another program",
 	} {
-		for _, form := range []string{"@", "hint: if the host is gone: @", "run @, and wait", "  \x1b[33m@\x1b[0m"} {
-			if got := wrapLines(strings.Replace(form, "@", command, 1), 1); !strings.Contains(got, command) {
+		for _, format := range []string{"%s", "hint: if the host is gone: %s", "run %s, and wait"} {
+			if got := w.render(Unbroken(w, advice.Hintf(format, command)), 1); !strings.Contains(got, string(command)) {
 				t.Errorf("%s\nis broken:\n%s", command, got)
 			}
 		}
 	}
+}
+
+func TestProseAroundACommandIsWrapped(t *testing.T) {
+	w := NewScreen(io.Discard).(*screen)
+	hint := advice.Hintf("hint: if its host is gone: %s, or wait", advice.Command("etcdha member replace m2 NEW --peer-urls=URL"))
+	want := "hint: if its host is gone:\n      etcdha member replace m2 NEW --peer-urls=URL,\n      or wait"
+	expect.Equal(t, "lines", w.render(Unbroken(w, hint), 50), want)
 }
 
 func FuzzWrapChangesOnlySpaces(f *testing.F) {

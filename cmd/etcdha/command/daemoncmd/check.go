@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -17,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -83,22 +83,22 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 	}
 
 	if !done && o.offline {
-		console.PrintNext(c.Stdout, "etcdha daemon check --config %s", text.Quote(file))
+		console.PrintNext(c.Stdout, advice.Commandf("etcdha daemon check --config %s", text.Quote(file)))
 	} else if !done {
-		console.PrintNext(c.Stdout, "etcdha daemon --config %s", text.Quote(file))
+		console.PrintNext(c.Stdout, advice.Commandf("etcdha daemon --config %s", text.Quote(file)))
 	}
 	return err
 }
 
 // hintFor returns the hint for a check that has failed.
-func hintFor(results []daemon.Checked) string {
-	hints := []string{"see the lines marked FAIL"}
+func hintFor(results []daemon.Checked) advice.Hint {
+	hints := []advice.Hint{advice.Prose("see the lines marked FAIL")}
 	for _, t := range results {
-		if t.Hint != "" && !slices.Contains(hints, t.Hint) {
+		if !slices.ContainsFunc(hints, func(h advice.Hint) bool { return h.Text == t.Hint.Text }) {
 			hints = append(hints, t.Hint)
 		}
 	}
-	return strings.Join(hints, "\n")
+	return advice.Lines(hints...)
 }
 
 func printChecked(w io.Writer, f *config.File, results []daemon.Checked) {

@@ -24,6 +24,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/status/jobname"
@@ -229,7 +230,7 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	}
 	if o.accept != "" && o.once != string(jobname.VerifyForeign) {
 		return fail.WithHint(fail.Usagef("--accept requires --once verify-foreign"),
-			"to accept a backup that etcdha took, run: etcdha snapshot accept ID")
+			"to accept a backup that etcdha took, run: %s", advice.Command("etcdha snapshot accept ID"))
 	}
 
 	if o.noOverlap && !once {

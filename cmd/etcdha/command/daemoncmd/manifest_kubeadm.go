@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
@@ -161,8 +162,9 @@ func (o *kubeadmOptions) checkNotConfigured(configPath string, hasVolume bool) e
 		if !isReplacedByVolume && o.store.MayName(store) {
 			return fail.WithHint(fail.Usagef(
 				"%s configures this store. A CronJob made from flags would write to the same store without the settings in that file", file.Path),
-				"to use the settings in that file, such as encryption and locks, run: etcdha cronjob manifest --image IMAGE\n"+
-					"to make the CronJob from flags anyway, give it a different store: another bucket, prefix or directory")
+				"to use the settings in that file, such as encryption and locks, run: %s\n"+
+					"to make the CronJob from flags anyway, give it a different store: another bucket, prefix or directory",
+				advice.Command("etcdha cronjob manifest --image IMAGE"))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -88,7 +89,7 @@ func checkOnEveryNode(found etcdclient.Config, setup *etcdflags.Setup) error {
 		if name := filepath.Base(file); toOtherNode.Path(name) != name {
 			return fail.WithHint(fail.Usagef("%s is named after this node, so the other control-plane nodes may not have it", file),
 				"write a configuration whose certFile and keyFile come from a Secret, and pass it with --config\n"+
-					"or install the chart with the values of etcdha init --print values: see docs/kubernetes.md")
+					"or install the chart with the values of %s: see docs/kubernetes.md", advice.Command("etcdha init --print values"))
 		}
 	}
 	return nil

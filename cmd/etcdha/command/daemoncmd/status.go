@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -81,7 +82,7 @@ type verdictJSON struct {
 	Daemons  []daemonJSON  `json:"daemons"` // the working daemons, or null if unknown
 	Keys     string        `json:"keysNote,omitempty"`
 	Files    string        `json:"filesNote,omitempty"`
-	Guard    string        `json:"guardNote,omitempty"`
+	Guard    advice.Hint   `json:"guardNote,omitzero"`
 
 	verdict status.Verdict
 	active  string // the active daemon for text output, such as "cp1" or "not known"
@@ -105,9 +106,9 @@ func daemonsJSON(daemons status.Daemons) []daemonJSON {
 }
 
 type reasonJSON struct {
-	Level string `json:"level"`
-	Text  string `json:"text"`
-	Hint  string `json:"hint,omitempty"`
+	Level string      `json:"level"`
+	Text  string      `json:"text"`
+	Hint  advice.Hint `json:"hint,omitzero"`
 }
 
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
@@ -234,14 +235,15 @@ func keysNote(c status.Cluster) string {
 	return "backup " + c.Latest(status.Rehearsed).ID + " has objects that are encrypted at rest: " + stage.Detail
 }
 
-// guardNote returns a note if this host has a member of the cluster that would start without its data, or "". It leaves a
+// guardNote returns a note if this host has a member of the cluster that would start without its data. It leaves a
 // member that would bootstrap a new cluster to the verdict.
-func guardNote(c status.Cluster) string {
+func guardNote(c status.Cluster) advice.Hint {
 	setup := etcdflags.OfHost("/")
 	if fmt.Sprintf("%x", setup.Owner().Cluster) != c.ID || !host.NeedsGuard(setup) || host.NeedsGuardAgainstBootstrap(setup) {
-		return ""
+		return advice.Hint{}
 	}
-	return "etcd on this host would start even after losing its data. To prevent that: etcdha member guard"
+	return advice.Hintf("etcd on this host would start even after losing its data. To prevent that: %s",
+		advice.Command("etcdha member guard"))
 }
 
 func (v verdictJSON) print(w io.Writer) {
@@ -256,8 +258,8 @@ func (v verdictJSON) print(w io.Writer) {
 	if len(v.daemons) > 0 {
 		console.Printf(w, "  daemons  %s\n", v.daemons.String())
 	}
-	for _, note := range []string{v.Files, v.Keys, v.Guard} {
-		if note != "" {
+	for _, note := range []advice.Hint{advice.Prose(v.Files), advice.Prose(v.Keys), v.Guard} {
+		if !note.IsZero() {
 			console.Printf(w, "  note     %s\n", note)
 		}
 	}
@@ -269,7 +271,7 @@ func printCause(w io.Writer, c status.Cause) {
 	for _, detail := range c.Details {
 		console.Printf(w, "           - %s\n", strings.ReplaceAll(detail, "\n", "; "))
 	}
-	for line := range strings.Lines(c.Hint) {
+	for line := range strings.Lines(console.Unbroken(w, c.Hint)) {
 		console.Printf(w, "           %s\n", strings.TrimSpace(line))
 	}
 }

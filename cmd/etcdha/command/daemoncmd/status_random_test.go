@@ -58,7 +58,7 @@ func TestRandomVerdicts(t *testing.T) {
 			}
 			for i, a := range v.Causes {
 				for _, b := range v.Causes[:i] {
-					if undoes(a.Hint, b.Hint) || undoes(b.Hint, a.Hint) {
+					if undoes(a.Hint.Text, b.Hint.Text) || undoes(b.Hint.Text, a.Hint.Text) {
 						t.Errorf("these undo each other:\n%s\n\n%s", a.Hint, b.Hint)
 					}
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot"
@@ -94,11 +95,10 @@ func runDemo(ctx context.Context, c *cmdline.Call, o *demoOptions) (err error) {
 		return d.keepRunning(ctx)
 	}
 
-	fmt.Fprint(d.Stdout, `
-  etcdha demo --keep                     # try the commands yourself
-  etcdha snapshot save --store DIR       # on a control-plane node: one backup
-  etcdha init --store s3://backups/etcd  # or backups on a schedule
-`)
+	console.Printf(d.Stdout, "\n  %s\n  %s\n  %s\n",
+		advice.Command("etcdha demo --keep                     # try the commands yourself"),
+		advice.Command("etcdha snapshot save --store DIR       # on a control-plane node: one backup"),
+		advice.Command("etcdha init --store s3://backups/etcd  # or backups on a schedule"))
 	return nil
 }
 

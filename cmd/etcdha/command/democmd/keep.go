@@ -120,7 +120,8 @@ func (d *demo) printVariables(pagePort int) error {
 	}
 
 	fmt.Fprintln(d.Stdout, "The cluster runs until Ctrl-C. Paste these lines into another terminal:")
-	fmt.Fprintf(d.Stdout, variables, text.Quote(dir), strings.Join(d.connection().Endpoints, ","), m5.PeerURL, m6.PeerURL, pagePort)
+	fmt.Fprintf(console.Verbatim(d.Stdout), variables,
+		text.Quote(dir), strings.Join(d.connection().Endpoints, ","), m5.PeerURL, m6.PeerURL, pagePort)
 	console.PrintNext(d.Stdout, "etcdha snapshot save")
 	return nil
 }

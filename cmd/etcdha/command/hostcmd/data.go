@@ -29,7 +29,9 @@ func setAsideCommand() *cli.Command {
 		Usage:     "stop etcd and move its data aside before a restore or a join",
 		UsageText: "etcdha host set-aside",
 		Description: `The member directory is renamed to member.TIME, not deleted. The command does not check
-quorum, so first run etcdha member what-if --lose NAME.`,
+quorum, so first run:
+
+  etcdha member what-if --lose NAME`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(setAside, struct{}{}),
 	}

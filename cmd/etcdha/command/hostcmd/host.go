@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership/host"
@@ -69,7 +70,9 @@ etcdha host stop apiserver etcd`,
 		Description: `For a static pod, the manifest is moved to /etc/kubernetes, and the container is stopped,
 even if kubelet is down. A systemd unit is disabled and stopped. Stopping apiserver also
 stops kube-controller-manager and kube-scheduler. The command does not check quorum. On a
-live cluster, first run etcdha member what-if --lose NAME.`,
+live cluster, first run:
+
+  etcdha member what-if --lose NAME`,
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "kill", Destination: &o.kills, Usage: "do not wait for a clean shutdown, as before a restore"}},
 	}, stop)
 }
@@ -128,7 +131,7 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 
 	if len(stopped) > 0 {
 		console.Printf(c.Stdout, "stopped: %s\n", strings.Join(stopped, ", "))
-		console.PrintNext(c.Stderr, "etcdha host start %s", strings.Join(stopped, " "))
+		console.PrintNext(c.Stderr, advice.Command("etcdha host start "+strings.Join(stopped, " ")))
 	}
 	return nil
 }
@@ -182,11 +185,11 @@ func programsToStart(ctx context.Context, c *cmdline.Call, otherArgs ...string) 
 func programs(ctx context.Context, c *cmdline.Call, otherArgs ...string) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
 		if !slices.Contains(append(otherArgs, etcd, apiServer, events), arg) {
-			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "run %s %s, or run %[1]s %[3]s", c.Name, etcd, apiServer)
+			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "%s", nameAProgram(c))
 		}
 	}
 	if len(c.Args) == 0 {
-		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "run %s %s, or run %[1]s %[3]s", c.Name, etcd, apiServer)
+		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "%s", nameAProgram(c))
 	}
 
 	setup := etcdflags.OfHost("/")
@@ -204,4 +207,9 @@ func programs(ctx context.Context, c *cmdline.Call, otherArgs ...string) (all []
 		all = append(all, host.Events())
 	}
 	return all, nil
+}
+
+// nameAProgram returns the hint for a missing or unknown program.
+func nameAProgram(c *cmdline.Call) advice.Hint {
+	return advice.Hintf("run %s, or run %s", advice.Commandf("%s %s", c.Name, etcd), advice.Commandf("%s %s", c.Name, apiServer))
 }

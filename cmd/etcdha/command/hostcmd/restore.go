@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -54,6 +55,6 @@ func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error 
 	if !option.HasDefaultConfig() {
 		console.Printf(c.Stderr, "This host takes no backups. %s\n", installer.SetUpAgain)
 	}
-	console.PrintNext(c.Stderr, "%s", i.Recovery.StartRestored)
+	console.PrintNext(c.Stderr, advice.Command(i.Recovery.StartRestored))
 	return nil
 }

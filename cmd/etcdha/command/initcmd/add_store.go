@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/installation"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
@@ -90,7 +91,7 @@ func (s *setup) writeStore(set *settings, name string) error {
 	edited, c, err := s.withStore(set, name)
 	if err != nil {
 		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("cannot add the store to %s: %w", s.config, err)),
-			"add it yourself, to stores and to the list of the cluster; then run etcdha init%s", s.Repeat("config"))
+			"add it yourself, to stores and to the list of the cluster; then run %s", advice.Command("etcdha init"+s.Repeat("config")))
 	}
 
 	for secret, content := range set.contents {

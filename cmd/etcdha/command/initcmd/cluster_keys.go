@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -56,7 +57,7 @@ func keptFiles(ctx context.Context, c config.Cluster) *snapshot.Files {
 
 // reportKeys warns if the backups lack the keys for a new control plane, and says how to add them. It reports whether it warned.
 func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool) {
-	const advice = "the backups lack %s. Unless you keep copies elsewhere, "
+	const lack = "the backups lack %s. Unless you keep copies elsewhere, "
 
 	for _, c := range f.Clusters {
 		lacks := missingKeys(ctx, c)
@@ -68,10 +69,10 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool
 		case len(nodes) == 0: // this etcd does not serve Kubernetes
 			continue
 		case slices.ContainsFunc(nodes, func(address string) bool { return host.IsNamed(ctx, address) }):
-			s.warn("files", advice+"add to files in %s: %s", lacks, s.config, unlisted(c))
+			s.warn("files", lack+"add to files in %s: %s", lacks, s.config, unlisted(c))
 		default:
-			s.warn("files", advice+"run the service on the control-plane nodes, and not here. To set them up: etcdha init --hosts %s",
-				lacks, strings.Join(nodes, ","))
+			s.warn("files", lack+"run the service on the control-plane nodes, and not here. To set them up: %s",
+				lacks, advice.Command("etcdha init --hosts "+strings.Join(nodes, ",")))
 		}
 		lacksFiles = true
 	}

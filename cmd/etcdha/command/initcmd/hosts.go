@@ -18,10 +18,10 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/unfinished"
@@ -54,7 +54,8 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 		}
 	}
 
-	var failed, hints []string
+	var failed []string
+	var hints []advice.Hint
 	var errs []error
 	for _, h := range s.others {
 		name := h.name
@@ -66,8 +67,8 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "could not be set up"})
 			failed = append(failed, name)
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
-			if hint := fail.Hint(err); hint != "" {
-				hints = append(hints, name+": "+hint)
+			if hint := fail.Hint(err); !hint.IsZero() {
+				hints = append(hints, advice.Hintf("%s: %s", name, hint))
 			}
 		}
 	}
@@ -75,8 +76,8 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	hints = append(hints, "to retry the failed hosts, run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
-	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
+	hints = append(hints, advice.Hintf("to retry the failed hosts, run here: %s", initHosts(strings.Join(failed, ","))))
+	return fail.ReplaceHint(errors.Join(errs...), "%s", advice.Lines(hints...))
 }
 
 func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bundle) error {
@@ -94,7 +95,8 @@ func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bu
 	printed, err := h.machine.Run(ctx, provision.JoinService(data), nil)
 	stop()
 
-	console.PrintIndented(s.out, "", printed)
+	// The output of the host may include the warning of [setup.warnOfGuard].
+	console.PrintIndented(s.out, "", advice.Hint{Text: printed, Commands: []advice.Command{guardMember}})
 	if err == nil && h.report.Etcd.NeedsGuard {
 		s.hasUnguardedHost = true
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -58,7 +59,7 @@ func (s *setup) logIn(ctx context.Context) error {
 }
 
 func (s *setup) warnOfLogin(h otherHost) {
-	console.PrintWarning(s.out, "hosts", h.name+" would not be set up: "+h.loginErr.Error())
+	console.PrintWarning(s.out, "hosts", advice.Hintf("%s would not be set up: %v", h.name, h.loginErr))
 	console.PrintIndented(s.out, "        ", fail.Hint(h.loginErr))
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/payload"
@@ -208,7 +209,7 @@ func (s *setup) run(ctx context.Context) error {
 		return s.printPolicy(exists)
 	case s.addedStore != "" && (!exists || s.IsTyped("store")):
 		return fail.WithHint(fail.Usagef("--add-store needs an existing configuration, and cannot be combined with --store"),
-			"first run etcdha init --store URL, and then etcdha init --add-store URL")
+			"first run %s, and then %s", advice.Command("etcdha init --store URL"), advice.Command("etcdha init --add-store URL"))
 	case exists:
 		err = s.keepConfig(ctx)
 	default:
@@ -225,7 +226,8 @@ func (s *setup) run(ctx context.Context) error {
 	if err := s.completeRecoveryKey(); err != nil {
 		return err
 	}
-	return fail.WithHint(s.finish(ctx), "fix the error, then run etcdha init%s again", s.Repeat("config", "print", "hosts"))
+	return fail.WithHint(s.finish(ctx), "fix the error, then run %s again",
+		advice.Command("etcdha init"+s.Repeat("config", "print", "hosts")))
 }
 
 // keepConfig refuses flags that the existing configuration would silently ignore.
@@ -256,7 +258,7 @@ func (s *setup) keepConfig(ctx context.Context) error {
 	} {
 		if s.IsTyped(flag) && !has {
 			return fail.WithHint(fail.Usagef("%s already exists and does not match --%s", s.config, flag),
-				"edit that file, or the secrets file that it refers to, then run etcdha init%s again", s.Repeat("config"))
+				"edit that file, or the secrets file that it refers to, then run %s again", advice.Command("etcdha init"+s.Repeat("config")))
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/installation"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -139,5 +140,6 @@ func (s *setup) printNotKept(set *settings) {
 }
 
 func (s *setup) warn(step, format string, args ...any) {
-	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: fmt.Sprintf(format, args...)})
+	detail := console.Unbroken(s.out, advice.Hintf(format, args...))
+	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: detail})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
@@ -16,7 +17,12 @@ import (
 
 // This file prints the steps that follow init, in the same order as docs/tutorial.md.
 
-const guardMember = "etcdha member guard"
+const guardMember advice.Command = "etcdha member guard"
+
+// initHosts returns the command that sets up a comma-separated list of hosts.
+func initHosts(hosts string) advice.Command {
+	return advice.Command("etcdha init --hosts " + text.Quote(hosts))
+}
 
 func needsGuard() bool {
 	setup := etcdflags.OfHost("/")
@@ -24,11 +30,11 @@ func needsGuard() bool {
 }
 
 func (s *setup) warnOfGuard() {
-	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"
+	detail := advice.Prose("is missing: if this host's etcd loses its data, it could start a new, empty cluster")
 	// init ends with advice on this problem, but only for the host on which the user ran init. If this host is being set up
 	// from another host, the warning itself must therefore name the fix.
 	if s.step == stepJoin {
-		detail += "; to prevent that, run there: " + guardMember
+		detail = advice.Hintf("%s; to prevent that, run there: %s", detail, guardMember)
 	}
 	console.PrintWarning(s.out, "guard", detail)
 }
@@ -41,7 +47,8 @@ func (s *setup) warnOfPostponedAudit(f *config.File, countMembers func(config.Cl
 
 	for _, c := range f.Clusters {
 		if c.Name == f.HostCluster && countMembers(c) >= provision.AuditedNodes {
-			console.PrintWarning(s.out, "audit", "is not scheduled: remove the # before audit: in "+s.config+", and repeat this command")
+			console.PrintWarning(s.out, "audit",
+				advice.Hintf("is not scheduled: remove the # before audit: in %s, and repeat this command", s.config))
 		}
 	}
 }
@@ -70,7 +77,7 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 		}
 		s.printLaterGuard(isUnguarded)
 	case !s.wantsService():
-		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
+		console.PrintNext(s.out, advice.Commandf("etcdha daemon --config %s", text.Quote(s.config)))
 		s.printLaterGuard(isUnguarded)
 	case len(s.namedHosts()) > 0:
 		s.printLastSteps(isUnguarded)
@@ -101,7 +108,7 @@ func (s *setup) printStart(others []string, isRunningLocally, isUnguarded bool) 
 	}
 
 	hosts := cmp.Or(strings.Join(others, ","), "localhost")
-	console.PrintThen(s.out, purpose+":", "etcdha init --hosts "+text.Quote(hosts))
+	console.PrintThen(s.out, purpose+":", initHosts(hosts))
 	s.printLaterGuard(isUnguarded)
 }
 

@@ -23,7 +23,7 @@ func TestInitLeadsToTheStepsOfTheTutorial(t *testing.T) {
 	s.printLastSteps(false)
 
 	steps := slices.Compact(command.FindAllString(screen.String(), -1))
-	expect.Equal(t, "steps", steps, []string{"etcdha init --hosts cp2,cp3", guardMember, "etcdha status"})
+	expect.Equal(t, "steps", steps, []string{"etcdha init --hosts cp2,cp3", string(guardMember), "etcdha status"})
 	expect.Equal(t, "steps of the tutorial", tutorial, steps)
 	expect.Contains(t, screen.String(), "  warn  guard           is missing")
 }
@@ -36,8 +36,8 @@ func TestInitOnOneNodeLeadsToTheStepsOfTheGuides(t *testing.T) {
 		return regexp.MustCompile(`(?m)etcdha (init|member|status$).*`).FindAllString(screen.String(), -1)
 	}
 
-	expect.Equal(t, "before the service runs", steps(false), []string{start, guardMember})
-	expect.Equal(t, "once it runs", steps(true), []string{guardMember})
+	expect.Equal(t, "before the service runs", steps(false), []string{start, string(guardMember)})
+	expect.Equal(t, "once it runs", steps(true), []string{string(guardMember)})
 
 	for _, page := range []string{"tutorial.md", "other-tools.md"} {
 		expect.Contains(t, read(t, "../../../../docs/"+page), start)
@@ -45,7 +45,7 @@ func TestInitOnOneNodeLeadsToTheStepsOfTheGuides(t *testing.T) {
 }
 
 func TestAMissingGuardIsTheNextStep(t *testing.T) {
-	for isUnguarded, want := range map[bool]string{true: guardMember, false: "etcdha status"} {
+	for isUnguarded, want := range map[bool]string{true: string(guardMember), false: "etcdha status"} {
 		var screen strings.Builder
 		(&setup{out: &screen}).printLastSteps(isUnguarded)
 		expect.Equal(t, "next", regexp.MustCompile(`(?m)^next .*`).FindAllString(screen.String(), -1), []string{"next  " + want})

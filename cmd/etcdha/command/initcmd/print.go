@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -39,8 +40,9 @@ func (s *setup) printValues(f *config.File) error {
 		return err
 	}
 
-	console.Printf(s.out, "\nThe chart reads the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha --from-file=%s\n",
-		text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
+	secrets := filepath.Join(filepath.Dir(s.config), secretsDir)
+	console.Printf(s.out, "\nThe chart reads the keys from a Secret:\n  %s\n",
+		advice.Command("kubectl -n kube-system create secret generic etcdha --from-file="+text.Quote(secrets)))
 	console.PrintNext(s.out, "helm install etcdha deploy/helm/etcdha -n kube-system --set image.repository=IMAGE --values FILE")
 	return nil
 }

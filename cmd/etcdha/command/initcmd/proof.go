@@ -122,7 +122,10 @@ func (k *keyChecks) add(check snapshot.Check) {
 	defer k.mu.Unlock()
 
 	check.Seconds = 0
-	if !slices.Contains(k.checks, check) {
+	isSame := func(c snapshot.Check) bool {
+		return c.Name == check.Name && c.Verdict == check.Verdict && c.Detail == check.Detail
+	}
+	if !slices.ContainsFunc(k.checks, isSame) {
 		k.checks = append(k.checks, check)
 	}
 }

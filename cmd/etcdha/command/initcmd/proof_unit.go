@@ -1,7 +1,6 @@
 package initcmd
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
@@ -139,20 +139,23 @@ func (o *outcome) err() error {
 		err = fail.As(errorKinds[o.Kind], err)
 	}
 
-	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
+	hints := []advice.Hint{o.Failure.Advice().Or(advice.Prose("fix the error, then repeat the command"))}
 	for _, dir := range o.Unwritable {
 		hints = append(hints,
-			fmt.Sprintf("the service cannot write to %s; if that holds only backups, run: chown -R etcdha: %s", dir, text.Quote(dir)),
-			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha",
-			"if the service of another host already writes there, keep the owner, and give etcdha that user's id: usermod --uid ID etcdha")
+			advice.Hintf("the service cannot write to %s; if that holds only backups, run: %s",
+				dir, advice.Command("chown -R etcdha: "+text.Quote(dir))),
+			advice.Hintf("on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: %s",
+				advice.Command("id etcdha")),
+			advice.Hintf("if the service of another host already writes there, keep the owner, and give etcdha that user's id: %s",
+				advice.Command("usermod --uid ID etcdha")))
 	}
 
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
 	if len(missing) > 0 {
-		hints = append(hints, fmt.Sprintf("this shell sets %s, but the service does not; to pass these variables to the service, run:",
-			strings.Join(missing, ", ")),
-			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), systemd.EnvironmentFile))
+		hints = append(hints, advice.Hintf("this shell sets %s, but the service does not; to pass these variables to the service, run:\n%s",
+			strings.Join(missing, ", "),
+			advice.Commandf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), systemd.EnvironmentFile)))
 	}
 
-	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
+	return fail.WithHint(err, "%s", advice.Lines(hints...))
 }

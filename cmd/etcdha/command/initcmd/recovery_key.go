@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
@@ -18,10 +19,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const keptKeysHint = "to add this node, run this on a node that is already set up: " + hostservice.JoinCommand + `
+var keptKeysHint = advice.Hintf(`to add this node, run this on a node that is already set up: %s
 if no such node is left, pass your saved recovery key: --recovery-key FILE
 if the existing keys were not created by etcdha init, write the configuration yourself: docs/daemon.md
-to start over with new keys, use another name: --cluster NAME`
+to start over with new keys, use another name: --cluster NAME`, hostservice.JoinCommand)
 
 // checkRecoveryKey refuses a recovery key that does not decrypt the cluster's existing backups. Otherwise, new backups
 // would be encrypted to a different key than the one that the user has saved, and the user would not notice. If the key is
@@ -46,7 +47,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 }
 
 func existingKeysError(why error) error {
-	return fail.WithHint(fail.Usagef("this cluster already has backup keys: %v", why), keptKeysHint)
+	return fail.WithHint(fail.Usagef("this cluster already has backup keys: %v", why), "%s", keptKeysHint)
 }
 
 // signed returns the backups whose signature matches --verify-key or the recovery key's file. If neither has a verify key,
@@ -88,7 +89,7 @@ func checkNoNewerSigner(ctx context.Context, c *snapshot.Catalog, all []*snapsho
 		if isSigned && b.Started.After(verified.Started) {
 			return fail.WithHint(fail.Usagef("backup %s is signed with a key that the recovery key's file does not name", b.ID),
 				"if you have replaced the signing key, pass the copy of the file that you saved after that\n"+
-					"if the backup is forged: etcdha snapshot delete %s --verify-key none", b.ID)
+					"if the backup is forged: %s", advice.Commandf("etcdha snapshot delete %s --verify-key none", b.ID))
 		}
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -54,14 +55,14 @@ func (s *setup) checkUnitDir() error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("cannot install the etcdha service: %v", err),
-		"on that host, run etcdha init without --hosts, and define a unit for this command with the tool that configures the host: "+
-			"etcdha daemon --config %s", s.config)
+		"on that host, run %s without --hosts, and define a unit for this command with the tool that configures the host: %s",
+		advice.Command("etcdha init"), advice.Command("etcdha daemon --config "+s.config))
 }
 
 // warnOfLimits says what etcdha cannot do on this host.
 func (s *setup) warnOfLimits() {
 	if err := s.checkUnitDir(); err != nil {
-		console.PrintWarning(s.out, "service", err.Error()+"; run the daemon from a unit that the host's own tool defines")
+		console.PrintWarning(s.out, "service", advice.Hintf("%v; run the daemon from a unit that the host's own tool defines", err))
 	}
 
 	setup := etcdflags.OfHost("/")
@@ -69,8 +70,8 @@ func (s *setup) warnOfLimits() {
 		return
 	}
 	if err := host.CheckManageable(setup); err != nil {
-		console.PrintWarning(s.out, "host", err.Error()+"; backups work, but restores and changes of members are done by hand: "+
-			"docs/hosts.md#where-etcdha-cannot-manage-etcd")
+		console.PrintWarning(s.out, "host", advice.Hintf("%v; backups work, but restores and changes of members are done by hand: "+
+			"docs/hosts.md#where-etcdha-cannot-manage-etcd", err))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
@@ -91,7 +92,8 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	stop()
 	if err := cmp.Or(err, missing); err != nil {
 		return fail.WithHint(err,
-			"to see the result of each test: etcdha storage check\nto see the required S3 permissions: etcdha init --print policy")
+			"to see the result of each test: %s\nto see the required S3 permissions: %s",
+			advice.Command("etcdha storage check"), advice.Command("etcdha init --print policy"))
 	}
 
 	s.ok("store", "%s", store)

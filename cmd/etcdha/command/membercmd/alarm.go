@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -84,7 +84,8 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	// Explain what each alarm means and how to clear it.
 	for _, a := range seen.Alarms {
 		f := withHostCommands(seen).AlarmFinding(a)
-		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(option.AddTypedFlags(c, f.Remedy), "\n", "\n  "))
+		fmt.Fprintln(c.Stderr, f.Text)
+		console.PrintIndented(c.Stderr, "  ", option.AddTypedFlags(c, f.Remedy))
 	}
 	return nil
 }
@@ -200,7 +201,7 @@ func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation,
 func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 	warn := func(format string, args ...any) {
 		console.Printf(console.Unheld(c.Stderr), "%s  %s\n",
-			console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, fmt.Sprintf(format, args...)))
+			console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, advice.Hintf(format, args...)))
 	}
 
 	for _, m := range seen.Members {
@@ -208,7 +209,7 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 		case m.Ghost:
 		case m.Status == nil:
 			warn("%s is down: if its db is full, the alarm will return when the member starts. In that case, "+
-				"run etcdha member defrag and etcdha alarm disarm again", m.Label())
+				"run %s and %s again", m.Label(), defragAll, disarmAll)
 		case m.Status.Full() && m.Learner:
 			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. "+
 				"A learner cannot be defragmented: run %s, then add the member again",
@@ -221,7 +222,7 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 	}
 
 	if isFull {
-		remedy := "unless you have just done so: " + option.CommandsFor(seen).NearQuota()
+		remedy := advice.Hintf("unless you have just done so: %s", option.CommandsFor(seen).NearQuota())
 		console.PrintIndented(console.Unheld(c.Stderr), "      ", option.AddTypedFlags(c, remedy))
 	}
 	return isFull

@@ -9,7 +9,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -124,7 +126,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 	}
 
 	if !o.isMeantForChange(c) {
-		fmt.Fprintln(c.Stderr, "no backup was taken: run etcdha snapshot save with your usual flags, so that a backup has the new members")
+		console.Printf(c.Stderr, "no backup was taken: run %s with your usual flags, so that a backup has the new members\n", saveBackup)
 		return nil
 	}
 
@@ -144,10 +146,11 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 		return nil
 	}
 
-	hint := "fix the error, and run: etcdha snapshot save"
+	flags := ""
 	for _, flag := range option.WithoutSettings(o.seal.Flags()) {
-		hint += c.Repeat(flag.Names()[0])
+		flags += c.Repeat(flag.Names()[0])
 	}
+	hint := advice.Hintf("fix the error, and run: %s", advice.Command("etcdha snapshot save"+flags))
 
 	if o.store.IsTyped(c) || ctx.Err() != nil {
 		return fail.WithHint(fmt.Errorf("%w: %w", errBackupAfter, err), "%s", hint)
@@ -223,7 +226,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 
 // skipOtherLineage reports that the stores get no backup of this cluster. That is an error only if the change cannot be undone.
 func (o *backupOptions) skipOtherLineage(c *cmdline.Call, err error) error {
-	hint := option.AddTypedFlags(c, "if this cluster has replaced that one, run: etcdha snapshot save")
+	hint := option.AddTypedFlags(c, advice.Hintf("if this cluster has replaced that one, run: %s", saveBackup))
 	if o.isRequired {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "%s", hint)
 	}

@@ -291,7 +291,7 @@ With --ssh, NEW is a host, [USER@]HOST[:PORT], and etcdha does the work on all h
 
 func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) error {
 	if len(c.Args) != 2 || slices.ContainsFunc(c.Args, cmdline.IsBlank) {
-		return fail.WithHint(fail.Usagef("member replace takes two arguments: OLD NEW"), "%s --help", c.Name)
+		return fail.WithHint(fail.Usagef("member replace takes two arguments: OLD NEW"), "%s", cmdline.HelpOf(c.Name))
 	}
 	if err := o.ssh.check(c); err != nil {
 		return err

@@ -85,7 +85,7 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	}
 
 	fmt.Fprintln(c.Stdout, "compacted revision", cmp.Or(revision, newest))
-	console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, "etcdha member defrag"))
+	console.PrintNext(c.Stderr, option.WithTypedFlags(c, defragAll))
 	return nil
 }
 

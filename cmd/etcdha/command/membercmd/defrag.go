@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -137,14 +138,14 @@ func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 	if o.Alarmed(membership.NoSpace) {
 		// Suggest disarming the NOSPACE alarm, unless a member's db is known to be still full. This may be unknown, because
 		// etcd reports its quota only since version 3.6.
-		next = "etcdha alarm disarm"
+		next = disarmAll
 		if warnFull(c, o) {
-			next = "etcdha snapshot inspect --now"
+			next = advice.Command("etcdha snapshot inspect --now")
 		}
 	}
 
 	if next != "" {
-		console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, next))
+		console.PrintNext(c.Stderr, option.WithTypedFlags(c, next))
 	}
 }
 
@@ -217,7 +218,7 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 		Observed: func(o *membership.Observation) { last = o },
 	})
 	if err == nil && finished < len(asked) {
-		err = fail.WithHint(fmt.Errorf("%d of %d members were not defragmented", len(asked)-finished, len(asked)), "etcdha member status")
+		err = fail.WithHint(fmt.Errorf("%d of %d members were not defragmented", len(asked)-finished, len(asked)), "%s", showStatus)
 	}
 	if err := errors.Join(err, failed); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package membercmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -161,12 +161,12 @@ func (t reply[T]) reason() string { return strings.TrimPrefix(t.err.Error(), t.e
 
 // reportFailures prints the failed endpoints in etcdctl's format. It returns an error if any endpoint failed.
 func reportFailures[T any](stderr io.Writer, what string, all []reply[T]) error {
-	var hint string
+	var hint advice.Hint
 	missing := 0
 	for _, t := range all {
 		if t.err != nil {
 			console.Printf(stderr, "Failed to get the %s of endpoint %s (%s)\n", what, t.endpoint, t.reason())
-			hint = cmp.Or(hint, fail.Hint(t.err))
+			hint = hint.Or(fail.Hint(t.err))
 			missing++
 		}
 	}
@@ -175,7 +175,7 @@ func reportFailures[T any](stderr io.Writer, what string, all []reply[T]) error 
 	}
 
 	err := fmt.Errorf("failed to get the %s from %d of %d endpoints", what, missing, len(all))
-	if hint == "" {
+	if hint.IsZero() {
 		return err
 	}
 	return fail.WithHint(err, "%s", hint)

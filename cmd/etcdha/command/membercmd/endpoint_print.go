@@ -68,7 +68,7 @@ func (o *endpointOptions) printHealth(c *cmdline.Call, all []reply[*pb.AlarmResp
 	for _, t := range all {
 		h := healthOf(t)
 		if !h.Health {
-			unhealthy = fail.WithHint(errors.New("unhealthy cluster"), "to see what is wrong: etcdha member status")
+			unhealthy = fail.WithHint(errors.New("unhealthy cluster"), "to see what is wrong: %s", showStatus)
 		}
 
 		out = append(out, h)

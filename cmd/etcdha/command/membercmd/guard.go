@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
@@ -113,8 +114,8 @@ func (o *guardOptions) newGuard(c *cmdline.Call, setup *etcdflags.Setup) *host.G
 		KubeClient: o.kubeconfig.Client,
 		Now:        cmdline.Now,
 		ShowDiff:   func(name string, before, after []byte) { console.PrintDiff(c.Stdout, name, before, after) },
-		Advise:     func(advice string) { console.Printf(c.Stderr, "%s\n", advice) },
-		Warn: func(warning string) {
+		Advise:     func(hint advice.Hint) { console.Printf(c.Stderr, "%s\n", hint) },
+		Warn: func(warning advice.Hint) {
 			console.Printf(c.Stderr, "  %s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), warning)
 		},
 	}

@@ -180,8 +180,9 @@ func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
 		} else if damage != nil {
 			// Start etcd despite the damage, and only warn. Without this member, the cluster may never regain quorum.
+			salvage := advice.Command("etcdha restore salvage " + text.Quote(j.service.DataDir))
 			j.Log.Warn("the data are damaged", "error", damage, "hint",
-				"if other members are running, pass their URLs with --endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
+				advice.Hintf("if other members are running, pass their URLs with --endpoints; otherwise run: %s", salvage))
 		}
 
 		if j.step.dryRun {

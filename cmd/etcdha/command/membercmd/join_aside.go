@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/text"
@@ -26,14 +27,14 @@ func (j *joiner) handleFailedStart(ctx context.Context, owner datadir.Owner, err
 
 	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
 		`the member was not replaced, because no damage was found in its data
-fix what keeps etcd from starting, and repeat the command; to see more of etcd's log, run on the member's host: etcdha host log etcd
-if the log reports damaged data, replace the data on that host: %s`, j.withSetAside())
+fix what keeps etcd from starting, and repeat the command; to see more of etcd's log, run on the member's host: %s
+if the log reports damaged data, replace the data on that host: %s`, advice.Command("etcdha host log etcd"), j.withSetAside())
 }
 
 // withSetAside returns the user's command line with --set-aside added.
-func (j *joiner) withSetAside() string {
+func (j *joiner) withSetAside() advice.Command {
 	command := strings.Join(append([]string{j.Name}, j.Args...), " ")
-	return command + j.Repeat("peer-urls", "data-dir", "wal-dir") + " --set-aside" + option.RepeatConnection(j.Call)
+	return advice.Command(command + j.Repeat("peer-urls", "data-dir", "wal-dir") + " --set-aside" + option.RepeatConnection(j.Call))
 }
 
 // handleUnusableData handles data that the cluster cannot use. If the host has left the cluster, the hint suggests

@@ -137,7 +137,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 		}
 	}
 
-	return errors.Join(o.print(ctx, c, m, first, sourceOf(seen, first)), fail.WithHint(err, "etcdha member status"))
+	return errors.Join(o.print(ctx, c, m, first, sourceOf(seen, first)), fail.WithHint(err, "%s", showStatus))
 }
 
 // sourceOf returns the endpoint that has sent a member list.

@@ -6,6 +6,15 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
+)
+
+// Commands that this package advises in several places.
+const (
+	showStatus advice.Command = "etcdha member status"
+	defragAll  advice.Command = "etcdha member defrag"
+	disarmAll  advice.Command = "etcdha alarm disarm"
+	saveBackup advice.Command = "etcdha snapshot save"
 )
 
 // Command returns the "etcdha member" command.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -84,7 +85,7 @@ func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan 
 	}
 }
 
-func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
+func (ch *memberChange) printWarnings(w io.Writer, warnings []advice.Hint) {
 	for _, warning := range warnings {
 		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), option.AddTypedFlags(ch.Call, warning))
 	}
@@ -181,15 +182,15 @@ type stepsJSON struct {
 }
 
 type stepJSON struct {
-	Kind     quorum.Kind `json:"kind"`
-	Name     string      `json:"name"`
-	ID       string      `json:"id,omitempty"` // empty if the member has not been added yet
-	PeerURLs []string    `json:"peerURLs,omitempty"`
-	Before   countJSON   `json:"before"`
-	During   countJSON   `json:"during"`
-	After    countJSON   `json:"after"`
-	Refused  string      `json:"refused,omitempty"`
-	Warnings []string    `json:"warnings,omitempty"`
+	Kind     quorum.Kind   `json:"kind"`
+	Name     string        `json:"name"`
+	ID       string        `json:"id,omitempty"` // empty if the member has not been added yet
+	PeerURLs []string      `json:"peerURLs,omitempty"`
+	Before   countJSON     `json:"before"`
+	During   countJSON     `json:"during"`
+	After    countJSON     `json:"after"`
+	Refused  string        `json:"refused,omitempty"`
+	Warnings []advice.Hint `json:"warnings,omitempty"`
 }
 
 func stepsOutput(o *membership.Observation, plan []membership.Planned) stepsJSON {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -16,7 +17,9 @@ import (
 )
 
 // printMemberStatus prints the state of a cluster. If next is not empty, it is suggested as the next command to run.
-func printMemberStatus(w io.Writer, o *membership.Observation, findings []membership.Finding, verdict *daemoncmd.Verdict, next string) {
+func printMemberStatus(
+	w io.Writer, o *membership.Observation, findings []membership.Finding, verdict *daemoncmd.Verdict, next advice.Command,
+) {
 	fmt.Fprintln(w, paintSummary(w, o))
 	if verdict != nil {
 		fmt.Fprintln(w, verdict)
@@ -35,7 +38,7 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 	printCauses(w, findings)
 
 	if next != "" {
-		console.PrintNext(w, "%s", next)
+		console.PrintNext(w, next)
 	}
 }
 
@@ -231,10 +234,5 @@ func printFinding(w io.Writer, f membership.Finding, details ...string) {
 		fmt.Fprintf(w, "        - %s\n", strings.ReplaceAll(detail, "\n", " "))
 	}
 
-	if f.Remedy == "" {
-		return
-	}
-	for line := range strings.SplitSeq(f.Remedy, "\n") {
-		fmt.Fprintf(w, "        %s\n", line)
-	}
+	console.PrintIndented(w, "        ", f.Remedy)
 }

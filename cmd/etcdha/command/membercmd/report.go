@@ -39,8 +39,8 @@ type stepReporter struct {
 	waitPrintedAt time.Time          // when waitReason was printed
 	shownTasks    map[string]bool    // instructions that were already shown to the user
 
-	left         []string // tasks that remain for the user after an --ssh run
-	backupErr    error    // why the backup after the change failed
+	left         []advice.Hint // tasks that remain for the user after an --ssh run
+	backupErr    error         // why the backup after the change failed
 	hasShownPlan bool
 	promoted     bool // the cluster has a new voter
 }
@@ -105,7 +105,7 @@ func (r *stepReporter) showPlan(o *membership.Observation, plan []membership.Pla
 
 // unknownZones returns a warning if --zone names an unknown member. It is not an error, because the member may have been
 // removed before the command was repeated.
-func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership.Planned) []string {
+func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership.Planned) []advice.Hint {
 	names := slices.Collect(maps.Keys(r.zones))
 	for _, p := range plan {
 		names = append(names, p.Step.Name) // a step may name a member that does not exist yet
@@ -119,7 +119,7 @@ func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership
 		return nil
 	}
 
-	return []string{err.Error() + "; " + fail.Hint(err)}
+	return []advice.Hint{advice.Hintf("%v; %s", err, fail.Hint(err))}
 }
 
 // isRestOfPlan reports whether plan consists of the last steps of the printed plan.
@@ -174,30 +174,34 @@ func (r *stepReporter) Doing(p membership.Planned) {
 }
 
 // newWarnings returns the warnings of a step that were not already printed with the plan.
-func (r *stepReporter) newWarnings(p membership.Planned) []string {
-	return slices.DeleteFunc(slices.Clone(p.Warnings), func(warning string) bool {
-		return slices.ContainsFunc(r.plan, func(printed membership.Planned) bool { return slices.Contains(printed.Warnings, warning) })
-	})
+func (r *stepReporter) newWarnings(p membership.Planned) []advice.Hint {
+	printed := make(map[string]bool)
+	for _, step := range r.plan {
+		for _, warning := range step.Warnings {
+			printed[warning.Text] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(p.Warnings), func(warning advice.Hint) bool { return printed[warning.Text] })
 }
 
 // Waiting prints the reason for waiting whenever it changes, and repeats it periodically. Instructions for the user are
 // printed only once.
-func (r *stepReporter) Waiting(_ membership.Step, why string) {
+func (r *stepReporter) Waiting(_ membership.Step, why advice.Hint) {
 	t := cmdline.Now()
-	if why == r.waitReason && t.Sub(r.waitPrintedAt) < console.RepeatAfter {
+	if why.Text == r.waitReason && t.Sub(r.waitPrintedAt) < console.RepeatAfter {
 		return
 	}
 
-	what, toDo, _ := strings.Cut(why, "\n")
+	what, toDo, _ := strings.Cut(console.Unbroken(r.Stderr, option.AddTypedFlags(r.Call, why)), "\n")
 	console.Printf(r.Stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
 		if !r.shownTasks[line] {
-			console.Printf(r.Stderr, "     %s\n", option.AddTypedFlags(r.Call, strings.TrimSuffix(line, "\n")))
+			console.Printf(r.Stderr, "     %s\n", strings.TrimSuffix(line, "\n"))
 		}
 		r.shownTasks[line] = true
 	}
 
-	r.waitReason = why
+	r.waitReason = why.Text
 	r.waitPrintedAt = t
 }
 
@@ -293,18 +297,17 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 
 	r.printCount(o)
 	first, command := r.suggestNext(o)
-	console.PrintThen(w, first, option.AddTypedFlags(r.Call, command))
+	console.PrintThen(w, first, option.WithTypedFlags(r.Call, command))
 	return nil
 }
 
 // suggestNext returns the command that the user should run next. first describes what to do before that command, and
 // may be empty.
-func (r *stepReporter) suggestNext(o *membership.Observation) (first, command string) {
+func (r *stepReporter) suggestNext(o *membership.Observation) (first string, command advice.Command) {
 	// After a peer URL update, remind the user to restart etcd. That is unnecessary with an --on-step hook, which would
 	// have restarted etcd.
 	if r.last.Kind == quorum.Update && r.start.onStep == "" {
-		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:",
-			"etcdha member status"
+		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:", showStatus
 	}
 
 	if r.pendingLearner != nil {
@@ -316,7 +319,7 @@ func (r *stepReporter) suggestNext(o *membership.Observation) (first, command st
 	findings := slices.DeleteFunc(membership.Findings(withHostCommands(o)), func(f membership.Finding) bool {
 		return r.hasTarget && f.Code == finding.LearnerReady
 	})
-	return "", cmp.Or(option.NextAfter(findings), "etcdha member status")
+	return "", cmp.Or(option.NextAfter(findings), showStatus)
 }
 
 // finishDryRun prints the result of a dry run. It returns an error if any step would be refused, because such a plan

@@ -14,9 +14,11 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
@@ -76,7 +78,7 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 	if err != nil {
 		return r, fmt.Errorf("--set: %w", err)
 	}
-	r.Line, r.Flags = o.resumeCommand(c)
+	r.Resumption = o.resumption(c)
 
 	sets := len(r.Settings) > 0
 	switch {
@@ -101,22 +103,22 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 		"pass the etcd binary from the archive of a release")
 }
 
-// resumeCommand returns the command line with which another operator can resume the restart. The line omits the flags that
-// say what the restart changes. The second result holds those flags.
-func (o *restartOptions) resumeCommand(c *cmdline.Call) (line, flags string) {
-	hostname, _ := os.Hostname()
-	line = "run on " + hostname + ": " + c.Name
+// resumption returns the command with which another operator can resume the restart.
+func (o *restartOptions) resumption(c *cmdline.Call) provision.Resumption {
+	line := c.Name
 	for _, member := range c.Args {
 		line += " " + text.Quote(member)
 	}
+	line += c.Repeat("ssh", "apiservers", "unconfirmed", "no-backup") + option.RepeatConnection(c)
 
-	flags = c.Repeat("set", "renew-certificates", "etcd")
+	flags := c.Repeat("set", "renew-certificates", "etcd")
 	if _, err := os.Stat(o.etcd); err == nil {
 		binary, _ := filepath.Abs(o.etcd)
 		flags = " --etcd " + text.Quote(binary)
 	}
 
-	return line + c.Repeat("ssh", "apiservers", "unconfirmed", "no-backup") + option.RepeatConnection(c), flags
+	hostname, _ := os.Hostname()
+	return provision.Resumption{RunOn: hostname, Line: advice.Command(line), Flags: flags}
 }
 
 func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) error {
@@ -152,7 +154,8 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	}
 	if work.NeedsBackup && !o.backup.isOn() && !o.backup.noBackup {
 		return fail.WithHint(fail.Unsafef("the upgrade cannot be undone, and no store is configured for a backup"),
-			"to take a backup first:\n  %s --store URL\nif you have one already:\n  %[1]s --no-backup", option.RetypeWithout(c))
+			"to take a backup first:\n  %s\nif you have one already:\n  %s",
+			advice.Commandf("%s --store URL", option.RetypeWithout(c)), advice.Commandf("%s --no-backup", option.RetypeWithout(c)))
 	}
 	if o.dryRun {
 		return o.printPlan(c, restarts, work)
@@ -170,7 +173,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 		console.Printf(c.Stderr, "\nA member may be down, or have an untested change. To complete or undo it, repeat the command.\n")
 		return ctx.Err()
 	case err != nil:
-		return fail.WithHint(err, continueHint+", on a host that it has changed")
+		return fail.WithHint(err, "%s, on a host that it has changed", continueHint)
 	}
 
 	return o.printResult(c, work, done)
@@ -214,9 +217,9 @@ func (o *restartOptions) printSteps(c *cmdline.Call, w io.Writer, r *rollout.Res
 // restartJSON is the JSON output of "member restart". A dry run sets only Plan and Warnings.
 type restartJSON struct {
 	Plan      []rollout.Line `json:"plan"`
-	Warnings  []string       `json:"warnings,omitempty"`
+	Warnings  []advice.Hint  `json:"warnings,omitempty"`
 	Restarted []string       `json:"restarted,omitempty"`
-	Left      []string       `json:"left,omitempty"`
+	Left      []advice.Hint  `json:"left,omitempty"`
 }
 
 func (o *restartOptions) printPlan(c *cmdline.Call, r *rollout.Restarts, work *rollout.Work) error {
@@ -238,6 +241,6 @@ func (o *restartOptions) printResult(c *cmdline.Call, work *rollout.Work, done r
 	}
 
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, done.Seen))
-	console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, "etcdha member status"))
+	console.PrintNext(c.Stderr, option.WithTypedFlags(c, showStatus))
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/ipaddress"
 	"github.com/etcdha/etcdha/internal/text"
@@ -47,15 +48,15 @@ func (r *stepReporter) printService(ctx context.Context, o *membership.Observati
 func printServiceLines(w io.Writer, taken []membership.Step, members []string) {
 	if added := hostsOfSteps(taken, quorum.AddLearner, quorum.Promote); len(added) > 0 {
 		console.Printf(w, "\nOnce the new member is a voter, install the etcdha service on that member's host. "+
-			"To do so, run this command here, on the current host:\n  etcdha init --hosts %s\n",
-			text.Quote(strings.Join(added, ",")))
+			"To do so, run this command here, on the current host:\n  %s\n",
+			advice.Command("etcdha init --hosts "+text.Quote(strings.Join(added, ","))))
 	}
 
 	for _, name := range hostsOfSteps(taken, quorum.Remove) {
 		if !slices.Contains(members, name) {
-			console.Printf(w, "\nIf %s is leaving permanently, stop its etcdha service and delete its secrets. On that host, run:\n"+
-				"  systemctl disable --now etcdha; rm -rf /etc/etcdha\n"+
-				"If the host is lost, replace the credentials and the node key: docs/keys.md\n", name)
+			const uninstall advice.Command = "systemctl disable --now etcdha; rm -rf /etc/etcdha"
+			console.Printf(w, "\nIf %s is leaving permanently, stop its etcdha service and delete its secrets. On that host, run:\n  %s\n"+
+				"If the host is lost, replace the credentials and the node key: docs/keys.md\n", name, uninstall)
 		}
 	}
 }

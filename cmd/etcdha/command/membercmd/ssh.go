@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -95,8 +96,8 @@ func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshG
 	return ch.run(ctx)
 }
 
-const continueHint = "fix the error, and repeat the command: it continues where it has stopped\n" +
-	"for the line that gives it up: etcdha member status"
+var continueHint = advice.Hintf("fix the error, and repeat the command: it continues where it has stopped\n"+
+	"for the line that gives it up: %s", showStatus)
 
 type sshGoal func(*rollout.Rollout) (membership.Goal, error)
 
@@ -143,7 +144,7 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		console.Printf(r.Stderr, "\nTo continue, repeat the command.\n")
 		return ctx.Err()
 	case err != nil && r.last.Kind != "":
-		return fail.WithHint(err, continueHint)
+		return fail.WithHint(err, "%s", continueHint)
 	case err != nil:
 		return err
 	}
@@ -285,10 +286,10 @@ func printWork(w io.Writer, work *rollout.Work) {
 	}
 }
 
-func printLeft(w io.Writer, left []string) {
+func printLeft(w io.Writer, left []advice.Hint) {
 	if len(left) > 0 {
 		console.Printf(w, "\nLeft to do:\n")
-		console.PrintIndented(w, "  - ", strings.Join(left, "\n"))
+		console.PrintIndented(w, "  - ", advice.Lines(left...))
 	}
 }
 

@@ -172,7 +172,7 @@ func (r *stepReporter) printOldHost(n membership.StartedMember) {
    If etcd starts with the old flags and an empty data directory, it bootstraps a new cluster.
 `)
 	if r.dataDir == "" {
-		fmt.Fprintf(w, "   Also move the old member's data aside: %s\n", n.AsideCommand())
+		console.Printf(w, "   Also move the old member's data aside: %s\n", n.AsideCommand())
 	}
 }
 

@@ -70,7 +70,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	work := unfinished.OnHost(cmdline.Now(), remote.IsLocked(cmdline.Now()))
-	if hint := unfinished.OutageHint(work); err != nil && hint != "" {
+	if hint := unfinished.OutageHint(work); err != nil && !hint.IsZero() {
 		return fail.ReplaceHint(err, "%s", hint)
 	} else if err != nil {
 		return option.WithRecoveryOrder(err, m.Endpoints)
@@ -105,7 +105,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		host.FindDeparture(etcdflags.OfHost("/"), seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
-	next := option.AddTypedFlags(c, option.NextAfter(rootsOf(findings)))
+	next := option.WithTypedFlags(c, option.NextAfter(rootsOf(findings)))
 	findings = option.AddToRemedies(c, findings)
 
 	out := statusOf(seen, findings)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -99,7 +100,7 @@ func (o *removalOptions) find(m *option.Cluster, stderr io.Writer) (*controlplan
 func apiserversOf(m *option.Cluster, stderr io.Writer, excused []string) *controlplane.Apiservers {
 	return controlplane.NewApiservers(controlplane.Options{
 		Registry: m.Client.Registry(m.Endpoints), Excused: excused, Who: cmdline.Operator(), Now: cmdline.Now,
-		Tell: func(line string) { console.Printf(stderr, "%s\n", line) },
+		Tell: func(line advice.Hint) { console.Printf(stderr, "%s\n", line) },
 	})
 }
 

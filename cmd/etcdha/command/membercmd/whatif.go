@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -54,7 +55,8 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 		lose:   cmdline.SplitLists(o.lose.Value()...),
 	}
 	if len(question.remove)+len(question.add)+len(question.lose) == 0 {
-		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")
+		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"),
+			"for example %s", advice.Command("etcdha member what-if --lose m2,m3"))
 	}
 
 	var err error

@@ -3,9 +3,9 @@ package option
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/text"
@@ -19,11 +19,13 @@ func CheckBareDB(ctx context.Context, c *cmdline.Call, src *source.Source) error
 	if err := refuseInUse(src); err != nil {
 		return err
 	}
-	if hint := salvageHint(ctx, src); hint != "" {
+	if hint := salvageHint(ctx, src); !hint.IsZero() {
 		c.Log.Warn("the db may be missing the newest writes", "hint", hint)
 	}
 	return nil
 }
+
+const saveToFile advice.Command = "etcdha snapshot save FILE"
 
 // refuseInUse refuses the db of a running etcd, which changes while it is read.
 func refuseInUse(src *source.Source) error {
@@ -31,23 +33,28 @@ func refuseInUse(src *source.Source) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("%s is in use by a running etcd, so it may change while it is being read", src.Name),
-		"take a snapshot instead: etcdha snapshot save FILE")
+		"take a snapshot instead: %s", saveToFile)
 }
 
-// salvageHint explains how to combine a db with the WAL next to it. It returns "" if there is no WAL.
-func salvageHint(ctx context.Context, src *source.Source) string {
+// salvageHint explains how to combine a db with the WAL next to it. It returns an empty hint if there is no WAL.
+func salvageHint(ctx context.Context, src *source.Source) advice.Hint {
 	dir, packed := src.MemberDir(ctx)
-	salvage := "make a snapshot that includes the newest writes from the WAL: etcdha restore salvage " + text.Quote(dir) + " --out FILE"
+	salvage := advice.Hintf("make a snapshot that includes the newest writes from the WAL: %s", salvageToFile(dir))
 
 	switch {
 	case dir == "":
-		return ""
+		return advice.Hint{}
 	case src.IsObject():
-		return fmt.Sprintf("%s\nunpack the whole archive (tar -xf FILE), and %s", source.CopyHint(src.Name), salvage)
+		return advice.Hintf("%s\nunpack the whole archive (%s), and %s", source.CopyHint(src.Name), advice.Command("tar -xf FILE"), salvage)
 	case packed:
-		return fmt.Sprintf("unpack the whole archive (tar -xf %s), and %s", text.Quote(src.Name), salvage)
+		return advice.Hintf("unpack the whole archive (%s), and %s", advice.Command("tar -xf "+text.Quote(src.Name)), salvage)
 	}
 	return salvage
+}
+
+// salvageToFile returns the command that makes a snapshot from a data directory.
+func salvageToFile(dir string) advice.Command {
+	return advice.Commandf("etcdha restore salvage %s --out FILE", text.Quote(dir))
 }
 
 // WithWAL improves the error from a restore that has refused a db file for lacking the checksum that etcd appends to
@@ -59,7 +66,7 @@ func WithWAL(ctx context.Context, src *source.Source, err error) error {
 	if used := refuseInUse(src); used != nil {
 		return used
 	}
-	if hint := salvageHint(ctx, src); hint != "" {
+	if hint := salvageHint(ctx, src); !hint.IsZero() {
 		return fail.ReplaceHint(err, "%s", hint)
 	}
 	return err

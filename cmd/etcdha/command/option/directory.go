@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -30,19 +31,20 @@ func NameSnapshots(c *cmdline.Call, dir string) error {
 		return nil
 	}
 
-	var lines []string
+	var lines []advice.Hint
 	for _, name := range found[:min(len(found), maxNamed)] {
 		if len(c.Args) > 0 && c.Args[0] == dir {
-			name = Retype(c, name)
+			lines = append(lines, advice.Hintf("  %s", Retype(c, name)))
+		} else {
+			lines = append(lines, advice.Hintf("  %s", text.Line(name)))
 		}
-		lines = append(lines, "  "+text.Line(name))
 	}
 	if isDataDir(dir) {
-		lines = append(lines, "it also has the files of a member, which may be newer: etcdha restore salvage "+text.Quote(dir)+" --out FILE")
+		lines = append(lines, advice.Hintf("it also has the files of a member, which may be newer: %s", salvageToFile(dir)))
 	}
 
 	return fail.WithHint(fail.Usagef("%s is a directory with %s", dir, english.Plural(len(found), "snapshot file", "")),
-		"name the file; the newest is first:\n%s", strings.Join(lines, "\n"))
+		"name the file; the newest is first:\n%s", advice.Lines(lines...))
 }
 
 // isDataDir reports whether a directory looks like an etcd data directory that can be salvaged.

@@ -48,7 +48,7 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 		err = view.Find(ctx, versions, cluster)
 	}
 
-	lacksRight := errors.Is(err, storage.ErrNoVersions) && fail.Hint(err) != ""
+	lacksRight := errors.Is(err, storage.ErrNoVersions) && !fail.Hint(err).IsZero()
 	switch {
 	case err != nil && o.Deleted:
 		return err

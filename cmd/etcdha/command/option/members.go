@@ -177,7 +177,7 @@ func (m *Cluster) ObserveLeader(ctx context.Context, c *cmdline.Call) (*membersh
 		return nil, nil, fail.WithHint(errors.New("quorum is lost, so the cluster cannot be changed"), "%s", hint)
 	case leader == nil || leader.Status == nil:
 		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
-			"run this command on the leader's host; to find the leader, run: etcdha member status")
+			"run this command on the leader's host; to find the leader, run: %s", advice.Command("etcdha member status"))
 	}
 	return seen, leader, nil
 }
@@ -231,12 +231,14 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 }
 
 // orderOfRecovery lists the ways to recover a cluster, beginning with the way that loses the least data.
-const orderOfRecovery = `If no member is running, ` + installer.Recover + `
+var orderOfRecovery = advice.Hintf(`If no member is running, %s
 To recover manually, follow this order (docs/disasters.md#by-hand):
 1. start every etcd whose data directory still exists; if a majority starts, nothing is lost
-2. then replace each member that does not start; ` + advice.AskStatus + `
-3. only if a majority will never start: etcdha restore salvage DIR... with all remaining data directories
-4. only if no data directory is left: etcdha restore now --kubernetes`
+2. then replace each member that does not start; %s
+3. only if a majority will never start: %s with all remaining data directories
+4. only if no data directory is left: %s`,
+	installer.Recover, advice.AskStatus,
+	advice.Command("etcdha restore salvage DIR..."), advice.Command("etcdha restore now --kubernetes"))
 
 // WithRecoveryOrder adds the recovery steps to an error's hint if etcd is down at all of the endpoints. A member that only
 // rejects a password or a certificate needs no recovery.
@@ -249,7 +251,7 @@ func WithRecoveryOrder(err error, endpoints []string) error {
 
 	order := orderOfRecovery
 	if commands.IsManaged() {
-		order = commands.MemberHint() + "\nif a majority will never start, " + commands.Recover()
+		order = advice.Hintf("%s\nif a majority will never start, %s", commands.MemberHint(), commands.Recover())
 	}
-	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+order, "\n"))
+	return fail.ReplaceHint(err, "%s", advice.Lines(fail.Hint(err), order))
 }

@@ -62,14 +62,14 @@ func TestACommandWaitsForABusyCluster(t *testing.T) {
 
 func TestTheWaitForABusyClusterEnds(t *testing.T) {
 	_, err := observeLeader(t, "m1 leader", time.Hour)
-	if !errors.Is(err, ErrBusy) || strings.Contains(fail.Hint(err), "recover") {
+	if !errors.Is(err, ErrBusy) || strings.Contains(fail.Hint(err).Text, "recover") {
 		t.Errorf("error %v with the hint %q, want that etcd is busy", err, fail.Hint(err))
 	}
 }
 
 func TestALostQuorumIsNotAwaited(t *testing.T) {
 	stderr, err := observeLeader(t, "m1\nm2 stopped\nm3 stopped", 0)
-	if stderr != "" || !strings.Contains(fail.Hint(err), "etcdha recover") {
+	if stderr != "" || !strings.Contains(fail.Hint(err).Text, "etcdha recover") {
 		t.Errorf("error %v with the hint %q, after %q", err, fail.Hint(err), stderr)
 	}
 }

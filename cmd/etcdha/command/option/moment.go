@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -126,7 +127,7 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 	src, err := from.choose(ctx, c, o.query(source.Now))
 	if errors.Is(err, source.ErrNoMoment) {
 		return nil, fail.ReplaceHint(err, "the change log does not cover that moment either. Use \"now\" for the newest state, "+
-			"or list the time ranges that can be restored: etcdha snapshot list --history%s", from.Store.Repeat(c))
+			"or list the time ranges that can be restored: %s", advice.Command("etcdha snapshot list --history"+from.Store.Repeat(c)))
 	}
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
@@ -59,16 +60,16 @@ func (o *Source) suspiciousError(c *cmdline.Call, ref string, choice *source.Cho
 		"run the line for the state that you want:\n%s\n%s\nif the newer backups have the right data, make %q select them from now on:\n  %s",
 		candidate("the newest backup, which is suspicious", newer, Retype(c, newer.ID)),
 		candidate("the last trusted backup", choice.Backup, o.commandFor(c, choice.Backup, choice.Revision)),
-		ref, "etcdha snapshot accept "+newer.ID+o.Store.Repeat(c))
+		ref, advice.Command("etcdha snapshot accept "+newer.ID+o.Store.Repeat(c)))
 }
 
 // otherNameError is for a command that only looks at the data, and may lack the flag --rev.
 func (o *Source) otherNameError(c *cmdline.Call, ref string, choice *source.Choice, other *snapshot.Backup) error {
 	name := other.Cluster.Name
-	line := Retype(c, ref) + " --cluster "
+	line := Retype(c, ref)
 	return fail.WithHint(fail.Usagef("%s", otherNameReason(ref, name)), "run the line for the state that you want:\n%s\n%s",
-		candidate("under the name "+name, other, line+text.Quote(name)+o.Store.MissingIdentity(other)),
-		candidate("under the name "+choice.Catalog.Cluster, choice.Backup, line+choice.Catalog.Cluster))
+		candidate("under the name "+name, other, advice.Commandf("%s --cluster %s%s", line, text.Quote(name), o.Store.MissingIdentity(other))),
+		candidate("under the name "+choice.Catalog.Cluster, choice.Backup, advice.Commandf("%s --cluster %s", line, choice.Catalog.Cluster)))
 }
 
 func otherNameReason(ref, name string) string {
@@ -78,11 +79,12 @@ func otherNameReason(ref, name string) string {
 // refusal returns the error for a restore whose data is ambiguous. It gives every reason at once, and none of its command
 // lines can be refused for another of them.
 func (o *Source) refusal(c *cmdline.Call, q source.Query, choice *source.Choice, found source.Ambiguity) error {
-	var reasons, lines []string
+	var reasons []string
+	var lines []advice.Hint
 	if other := found.OtherName; other != nil {
 		name := other.Backup.Cluster.Name
 		reasons = append(reasons, otherNameReason(q.Ref, name))
-		line := o.commandFor(c, other.Backup, other.Revision) + o.Store.flagsForName(c, other)
+		line := advice.Commandf("%s%s", o.commandFor(c, other.Backup, other.Revision), o.Store.flagsForName(c, other))
 		lines = append(lines, stateCandidate("under the name "+name, other, line))
 	}
 
@@ -108,8 +110,8 @@ func (o *Source) refusal(c *cmdline.Call, q source.Query, choice *source.Choice,
 		reasons = append(reasons, fmt.Sprintf("the capture was paused or delayed at %s, so it is unknown which of the revisions %d to %d "+
 			"were written by then", InUTC(q.Time), choice.Revision+1, end))
 		lines = append(lines,
-			fmt.Sprintf("before the pause (revision %d), without any of these writes:\n  %s", choice.Revision, line),
-			fmt.Sprintf("at its end (revision %d), with all of them:\n  %s", end, o.commandFor(c, choice.Backup, end)))
+			advice.Hintf("before the pause (revision %d), without any of these writes:\n  %s", choice.Revision, line),
+			advice.Hintf("at its end (revision %d), with all of them:\n  %s", end, o.commandFor(c, choice.Backup, end)))
 	} else {
 		lines = append(lines, stateCandidate(describeChosen(choice, found), choice, line))
 	}
@@ -125,7 +127,7 @@ func (o *Source) refusal(c *cmdline.Call, q source.Query, choice *source.Choice,
 		kind = fail.ErrUsage
 	}
 	err := fail.As(ErrChoice, fail.As(kind, errors.New(strings.Join(reasons, "; "))))
-	return fail.WithHint(err, "%s\n%s", hint, strings.Join(lines, "\n"))
+	return fail.WithHint(err, "%s\n%s", hint, advice.Lines(lines...))
 }
 
 // describeChosen names the chosen data, in contrast to the other choices.
@@ -141,20 +143,20 @@ func describeChosen(choice *source.Choice, found source.Ambiguity) string {
 	return "the data in " + source.Place(choice.URL)
 }
 
-func candidate(what string, b *snapshot.Backup, line string) string {
+func candidate(what string, b *snapshot.Backup, line advice.Command) advice.Hint {
 	keys := english.Plural(int(b.TotalKeys), "key", "")
-	return fmt.Sprintf("%s (%s, %s), from %s:\n  %s", what, Age(b.Started), keys, text.Line(b.Writer()), line)
+	return advice.Hintf("%s (%s, %s), from %s:\n  %s", what, Age(b.Started), keys, text.Line(b.Writer()), line)
 }
 
 // stateCandidate is like candidate, for a backup that may be followed by captured changes.
-func stateCandidate(what string, state *source.Choice, line string) string {
+func stateCandidate(what string, state *source.Choice, line advice.Command) advice.Hint {
 	if state.Revision <= state.Backup.Period().Last {
 		return candidate(what, state.Backup, line)
 	}
 	if state.Until.IsZero() {
-		return fmt.Sprintf("%s (revision %d):\n  %s", what, state.Revision, line)
+		return advice.Hintf("%s (revision %d):\n  %s", what, state.Revision, line)
 	}
-	return fmt.Sprintf("%s (%s, revision %d):\n  %s", what, Age(state.Until), state.Revision, line)
+	return advice.Hintf("%s (%s, revision %d):\n  %s", what, Age(state.Until), state.Revision, line)
 }
 
 // Age returns a text such as "3 hours old".
@@ -166,7 +168,7 @@ func Age(t time.Time) string {
 }
 
 // commandFor returns the current command line, changed to select exactly this backup, and its changes up to a revision.
-func (o *Source) commandFor(c *cmdline.Call, b *snapshot.Backup, revision int64) string {
+func (o *Source) commandFor(c *cmdline.Call, b *snapshot.Backup, revision int64) advice.Command {
 	if revision <= b.Period().Last {
 		revision = 0
 	}
@@ -174,7 +176,7 @@ func (o *Source) commandFor(c *cmdline.Call, b *snapshot.Backup, revision int64)
 }
 
 // CommandWith returns the current command line with another snapshot. A revision other than 0 replaces --at and --rev.
-func (o *Source) CommandWith(c *cmdline.Call, ref string, revision int64) string {
+func (o *Source) CommandWith(c *cmdline.Call, ref string, revision int64) advice.Command {
 	others := c.Args
 	if !o.lacksArgument && len(others) > 0 {
 		others = others[1:]
@@ -182,7 +184,7 @@ func (o *Source) CommandWith(c *cmdline.Call, ref string, revision int64) string
 
 	line := retype(c, append([]string{ref}, others...), "at", "rev")
 	if revision > 0 {
-		line += fmt.Sprint(" --rev ", revision)
+		return advice.Commandf("%s --rev %d", line, revision)
 	}
 	return line
 }

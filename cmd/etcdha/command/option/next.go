@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -26,42 +27,45 @@ var (
 	fileArgument = regexp.MustCompile(`^(?: --\S+)* (?:FILE|\S+\.db)\b`)
 )
 
-// AddTypedFlags adds the user's flags to every etcdha command in a text that lacks them. The flags go directly after the
-// command's name, because it is hard to tell where a command ends inside a sentence.
-func AddTypedFlags(c *cmdline.Call, text string) string {
+// AddTypedFlags adds the user's flags to the commands of a hint; see [WithTypedFlags].
+func AddTypedFlags(c *cmdline.Call, hint advice.Hint) advice.Hint {
+	return hint.Edit(func(command advice.Command) advice.Command { return WithTypedFlags(c, command) })
+}
+
+// WithTypedFlags adds the user's flags to every call of etcdha in a command that lacks them. The flags go directly after the
+// command's name, so that a placeholder stays at the end, where it is easy to replace.
+func WithTypedFlags(c *cmdline.Call, command advice.Command) advice.Command {
+	line := string(command)
 	if c.IsSet("identity") || c.Configured.Identity {
-		text = strings.ReplaceAll(text, " --identity FILE", "")
+		line = strings.ReplaceAll(line, " --identity FILE", "")
 	}
 	if c.IsSet("store") || c.Configured.Store {
-		text = strings.ReplaceAll(text, " --store=URL", "")
+		line = strings.ReplaceAll(line, " --store=URL", "")
+	}
+	return advice.Command(line).EditCalls(func(call *advice.Call) { addToCall(c, call) })
+}
+
+func addToCall(c *cmdline.Call, call *advice.Call) {
+	if call.HasFlag("help") {
+		return
 	}
 
-	parts := strings.SplitAfter(text, "etcdha ")
-	for i := 1; i < len(parts); i++ {
-		name, takes := findCommand(c, parts[i])
-		rest, _, _ := strings.Cut(parts[i][len(name):], "\n")
-		if strings.HasPrefix(rest, " --help") {
-			continue
-		}
-
-		has := func(flag string) bool { return regexp.MustCompile(` --` + flag + `($|[^a-z-])`).MatchString(rest) }
-		flags := ""
-		if takes.Connection {
-			flags = repeatRows(c, func(f ConnectionFlag) bool { return !has(f.Name) })
-		}
-		if takes.Login {
-			flags = repeatRows(c, func(f ConnectionFlag) bool { return f.isLogin() && !has(f.Name) })
-		}
-		if takes.Store && !fileArgument.MatchString(rest) {
-			flags += repeatStore(c, has)
-		}
-		if takes.Config && !has("config") {
-			flags += c.Repeat("config")
-		}
-
-		parts[i] = name + flags + parts[i][len(name):]
+	name, takes := findCommand(c, call.Args)
+	rest := call.Args[len(name):]
+	flags := ""
+	if takes.Connection {
+		flags = repeatRows(c, func(f ConnectionFlag) bool { return !call.HasFlag(f.Name) })
 	}
-	return strings.Join(parts, "")
+	if takes.Login {
+		flags = repeatRows(c, func(f ConnectionFlag) bool { return f.isLogin() && !call.HasFlag(f.Name) })
+	}
+	if takes.Store && !fileArgument.MatchString(rest) {
+		flags += repeatStore(c, call.HasFlag)
+	}
+	if takes.Config && !call.HasFlag("config") {
+		flags += c.Repeat("config")
+	}
+	call.Args = name + flags + rest
 }
 
 // findCommand returns the command with which a text begins, or "".
@@ -111,10 +115,10 @@ func AddToHints(action cli.ActionFunc) cli.ActionFunc {
 		err := action(c)
 		hint := fail.Hint(err)
 		if errors.Is(err, changelog.ErrUnsigned) {
-			err = fail.ReplaceHint(err, "%s", strings.TrimSpace(hint+"\n"+unsignedChangesHint))
+			err = fail.ReplaceHint(err, "%s", advice.Lines(hint, unsignedChangesHint))
 			hint = fail.Hint(err)
 		}
-		if typed := AddTypedFlags(cmdline.NewCall(c), hint); typed != hint {
+		if typed := AddTypedFlags(cmdline.NewCall(c), hint); typed.Text != hint.Text {
 			return fail.ReplaceHint(err, "%s", typed)
 		}
 		return err
@@ -133,7 +137,7 @@ func AddToRemedies(c *cmdline.Call, findings []membership.Finding) []membership.
 
 // NextAfter returns the first remedy that is a complete command, or "". Most remedies leave a choice
 // to the user, and are printed with their findings.
-func NextAfter(findings []membership.Finding) string {
+func NextAfter(findings []membership.Finding) advice.Command {
 	for _, f := range findings {
 		if f.Command != "" {
 			return f.Command
@@ -143,15 +147,17 @@ func NextAfter(findings []membership.Finding) string {
 }
 
 // Retype returns the command line with another first argument, without passwords.
-func Retype(c *cmdline.Call, arg string) string {
+func Retype(c *cmdline.Call, arg string) advice.Command {
 	return retype(c, append([]string{arg}, c.Args[min(1, len(c.Args)):]...))
 }
 
 // RetypeWithout returns the command line without the given flags, and without passwords.
-func RetypeWithout(c *cmdline.Call, omitted ...string) string { return retype(c, c.Args, omitted...) }
+func RetypeWithout(c *cmdline.Call, omitted ...string) advice.Command {
+	return retype(c, c.Args, omitted...)
+}
 
 // retype returns the command line with other arguments, and without passwords and the omitted flags.
-func retype(c *cmdline.Call, args []string, omitted ...string) string {
+func retype(c *cmdline.Call, args []string, omitted ...string) advice.Command {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
 		isConnection := flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
 		return isConnection || slices.Contains(omitted, flag)
@@ -161,5 +167,5 @@ func retype(c *cmdline.Call, args []string, omitted ...string) string {
 	for _, arg := range args {
 		line += " " + text.Quote(arg)
 	}
-	return line + c.Repeat(others...) + RepeatConnection(c)
+	return advice.Command(line + c.Repeat(others...) + RepeatConnection(c))
 }

@@ -2,13 +2,13 @@ package option
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
@@ -43,8 +43,8 @@ func (b bucket) explainMissing(ctx context.Context, key string) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil: // the listing may show the real cause, such as a wrong endpoint
-		hint := fmt.Sprintf("give the whole key of a snapshot; the bucket cannot be listed: %v\n%s", err, fail.Hint(err))
-		return fail.WithHint(problem, "%s", strings.TrimSpace(hint))
+		hint := advice.Hintf("give the whole key of a snapshot; the bucket cannot be listed: %v", err)
+		return fail.WithHint(problem, "%s", advice.Lines(hint, fail.Hint(err)))
 	}
 	return fail.WithHint(problem, "%s", b.describe(dir, objects))
 }
@@ -66,7 +66,7 @@ func (b bucket) listSome(ctx context.Context, prefix string) (objects []storage.
 
 // describe returns a hint that lists the newest objects that other tools have stored below dir. If etcdha has a store there, the
 // hint mentions that store too.
-func (b bucket) describe(dir string, objects []storage.Object) string {
+func (b bucket) describe(dir string, objects []storage.Object) advice.Hint {
 	var stores []source.Location
 	var others []storage.Object
 	for _, o := range objects {
@@ -82,7 +82,7 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 		}
 	}
 
-	var lines []string
+	var lines []advice.Hint
 	if len(stores) > 0 {
 		lines = append(lines, b.storeHint(stores[0]))
 		// Omit the other objects of etcdha's store, such as job records.
@@ -91,34 +91,34 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 		})
 	}
 	if len(others) > 0 {
-		lines = append(lines, "name one object; the newest is first:")
+		lines = append(lines, advice.Prose("name one object; the newest is first:"))
 		lines = append(lines, b.newest(others)...)
 	}
 	if len(objects) == maxListed {
-		lines = append(lines, fmt.Sprintf("only the first %d objects were listed, so there may be newer ones", maxListed))
+		lines = append(lines, advice.Hintf("only the first %d objects were listed, so there may be newer ones", maxListed))
 	}
 
 	if len(lines) == 0 {
-		return "there is no snapshot below " + text.Line(objectScheme+b.Bucket+"/"+dir) + ": check the bucket and the key"
+		return advice.Hintf("there is no snapshot below %s: check the bucket and the key", text.Line(objectScheme+b.Bucket+"/"+dir))
 	}
-	return strings.Join(lines, "\n")
+	return advice.Lines(lines...)
 }
 
 // newest returns a line for each of the newest objects.
-func (b bucket) newest(objects []storage.Object) (lines []string) {
+func (b bucket) newest(objects []storage.Object) (lines []advice.Hint) {
 	slices.Reverse(objects) // for equal times, sort by descending name
 	slices.SortStableFunc(objects, func(a, b storage.Object) int { return b.Modified.Compare(a.Modified) })
 
 	for _, o := range objects[:min(len(objects), maxShown)] {
-		lines = append(lines, fmt.Sprintf("  %s  # %s, %s", text.Quote(b.urlOf(o.Key)), InUTC(o.Modified), console.Size(o.Size)))
+		lines = append(lines, advice.Hintf("  %s  # %s, %s", text.Quote(b.urlOf(o.Key)), InUTC(o.Modified), console.Size(o.Size)))
 	}
 	return lines
 }
 
 // storeHint says how to use the backups of etcdha at a location.
-func (b bucket) storeHint(l source.Location) string {
-	return "etcdha's own backups are read with --store, and selected by an id or \"latest\". To list them:\n" +
-		"  etcdha snapshot list " + storeFlags(b.URL().String(), l, DefaultName)
+func (b bucket) storeHint(l source.Location) advice.Hint {
+	return advice.Hintf("etcdha's own backups are read with --store, and selected by an id or \"latest\". To list them:\n  %s",
+		advice.Command("etcdha snapshot list "+storeFlags(b.URL().String(), l, DefaultName)))
 }
 
 // checkNotOurs refuses an object that is part of a backup made by etcdha. As an exception, it allows the backup's db file

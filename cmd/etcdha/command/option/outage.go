@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -99,7 +100,7 @@ func ExplainOutage(ctx context.Context, config etcdclient.Config, err error) err
 	// Unfinished work comes first, because a recovery may have moved the data aside.
 	for _, w := range unfinished.OnHost(cmdline.Now(), remote.IsLocked(cmdline.Now())) {
 		if f := w.Finding(); w.StopsEtcd {
-			return fail.ReplaceHint(err, "%s", strings.TrimSpace(f.Text+"\n"+f.Remedy))
+			return fail.ReplaceHint(err, "%s", advice.Lines(advice.Prose(f.Text), f.Remedy))
 		}
 	}
 

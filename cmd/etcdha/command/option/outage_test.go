@@ -24,14 +24,14 @@ import (
 func TestNoCommandAdvisesStartingAnEmptiedEtcd(t *testing.T) {
 	own, other := closedURL(t), closedURL(t)
 	dir := useEtcd(t, own)
-	advice := installer.EmptiedHint(installer.Recover)
+	remedy := installer.EmptiedHint(installer.Recover).Text
 
-	if got, want := hintOfCommand(t, own, nil), "etcd's data is gone from "+dir+" on this host\n"+advice; got != want {
+	if got, want := hintOfCommand(t, own, nil), "etcd's data is gone from "+dir+" on this host\n"+remedy; got != want {
 		t.Errorf("hint: %s\nwant: %s", got, want)
 	}
 
 	keepsHint := func(name, hint string) {
-		if hint == "" || strings.Contains(hint, advice) {
+		if hint == "" || strings.Contains(hint, remedy) {
 			t.Errorf("%s: hint: %s", name, hint)
 		}
 	}
@@ -49,7 +49,7 @@ func TestASilentDefaultEndpointIsNotTakenForAnOutage(t *testing.T) {
 
 	refused := etcdclient.Explain(host.DefaultEndpoint, errors.New("connection refused"))
 	hint := fail.Hint(ExplainOutage(t.Context(), etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}, refused))
-	first, _, _ := strings.Cut(hint, "\n")
+	first, _, _ := strings.Cut(hint.Text, "\n")
 	expect.Contains(t, first, "--endpoints")
 }
 
@@ -67,7 +67,7 @@ func hintOfCommand(t *testing.T, endpoint string, failure error) string {
 
 	o := new(Connection)
 	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "ask", Flags: o.Flags(), Action: cmdline.Action(ask, o)}}}
-	return fail.Hint(app.RunContext(t.Context(), []string{"etcdha", "ask", "--endpoints", endpoint}))
+	return fail.Hint(app.RunContext(t.Context(), []string{"etcdha", "ask", "--endpoints", endpoint})).Text
 }
 
 // useEtcd gives this host an etcd with an empty data directory until the test ends, and returns that directory.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -61,21 +62,23 @@ func AdviseEncryption(c *cmdline.Call, err error) error {
 	}
 
 	const public = snapshot.KeyFile + ".pub"
-	var advice string
-	switch line := RetypeWithout(c) + " --recipients-file " + public; {
+	var hint advice.Hint
+	line := advice.Commandf("%s --recipients-file %s", RetypeWithout(c), public)
+	switch {
 	case !errors.Is(err, snapshot.ErrPlainBucket):
-		advice = "to encrypt, add --encrypt-to for each public key of the other backups"
+		hint = advice.Prose("to encrypt, add --encrypt-to for each public key of the other backups")
 	case len(readable([]string{public})) > 0:
-		advice = "to encrypt to the key in this directory:\n  " + line
+		hint = advice.Hintf("to encrypt to the key in this directory:\n  %s", line)
 	default:
-		advice = "if you have a public key, add --encrypt-to KEY. Otherwise create one, and keep the file " + snapshot.KeyFile +
-			" outside the cluster:\n  " + snapshot.NewKeyCommand + " && " + line
+		hint = advice.Hintf("if you have a public key, add --encrypt-to KEY. "+
+			"Otherwise create one, and keep the file %s outside the cluster:\n  %s",
+			snapshot.KeyFile, advice.Commandf("%s && %s", snapshot.NewKeyCommand, line))
 	}
-	return fail.ReplaceHint(err, "%s\nto store the Secrets in plain text:\n  %s", advice, plainLine(c))
+	return fail.ReplaceHint(err, "%s\nto store the Secrets in plain text:\n  %s", hint, plainLine(c))
 }
 
-func plainLine(c *cmdline.Call) string {
-	return RetypeWithout(c) + " --encrypt-to " + seal.NoRecipients
+func plainLine(c *cmdline.Call) advice.Command {
+	return advice.Commandf("%s --encrypt-to %s", RetypeWithout(c), seal.NoRecipients)
 }
 
 // AllowsPlainCopies reports whether the user has chosen, other than by a flag, that a store takes copies of unencrypted backups.

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -29,10 +30,10 @@ func (f *Format) ResultFlag() *cli.StringFlag {
 
 // Outcome has the fields that every JSON result shares.
 type Outcome struct {
-	Passed bool   `json:"passed"`
-	DryRun bool   `json:"dryRun,omitempty"`
-	Error  string `json:"error,omitempty"`
-	Hint   string `json:"hint,omitempty"`
+	Passed bool        `json:"passed"`
+	DryRun bool        `json:"dryRun,omitempty"`
+	Error  string      `json:"error,omitempty"`
+	Hint   advice.Hint `json:"hint,omitzero"`
 }
 
 // NewOutcome returns the outcome of a command, or of a part of its work. err may be nil.

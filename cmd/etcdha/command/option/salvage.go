@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/restore/source"
@@ -123,7 +124,7 @@ func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB,
 		return nil, err
 	}
 
-	hint := "etcdha restore salvage --accept-missing " + text.Quote(dir)
+	hint := advice.Command("etcdha restore salvage --accept-missing " + text.Quote(dir)).Hint()
 	if len(s.Doubtful) > 0 {
 		c.Log.Warn("omitting values that look damaged", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
 	}

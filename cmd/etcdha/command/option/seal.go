@@ -143,7 +143,7 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 		s.SignKey, err = snapshot.ReadSignKey(o.SignKey)
 		if err != nil {
 			return fail.WithHint(err, "copy the signing key from another node, or pass --sign-key FILE\n"+
-				"for a snapshot without a signature, run: etcdha snapshot save FILE")
+				"for a snapshot without a signature, run: %s", saveToFile)
 		}
 	}
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -184,7 +185,7 @@ func (o options) withoutFile(c *cmdline.Call, r *request, s Settings, err error)
 	isClosed := len(readable([]string{s.File})) == 0
 	if usesBackups && !isClosed && !s.isRequired {
 		return fail.ReplaceHint(err, "fix the file, because it may have the keys of this store. "+
-			"To go on without it, add your keys to this line:\n  %s --config %s", RetypeWithout(c), os.DevNull)
+			"To go on without it, add your keys to this line:\n  %s", advice.Commandf("%s --config %s", RetypeWithout(c), os.DevNull))
 	}
 	if s.IsDefault && s.isRequired {
 		return fail.WithHint(err, "fix the file. To go on without it, pass --store, the keys, and --config %s", os.DevNull)
@@ -251,7 +252,7 @@ func checkKnown(flag string, values ...string) error {
 		return nil
 	}
 	err := fail.Usagef("--%s: the configuration reads this value from an environment variable or file that is missing on this host", flag)
-	return fail.WithHint(err, "pass the flag yourself, or run etcdha daemon check to see what is missing")
+	return fail.WithHint(err, "pass the flag yourself, or run %s to see what is missing", advice.Command("etcdha daemon check"))
 }
 
 // configured reports which flags the configuration file makes unnecessary in suggested commands.

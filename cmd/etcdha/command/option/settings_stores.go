@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/storage"
@@ -193,7 +194,7 @@ func lacksSecret(store *config.Store) bool {
 func (o *Store) WarnOfMissingSecret(c *cmdline.Call, rawURL string) {
 	if store := o.credentialsFor(rawURL); store != nil && lacksSecret(store) && !shellHasCredentials(rawURL) {
 		c.Log.Warn("the credentials of store "+store.Name+" are in a file or environment variable that cannot be read on this host",
-			"hint", "to see what is missing, run: etcdha daemon check --config "+text.Quote(o.Settings.File)+"")
+			"hint", advice.Hintf("to see what is missing, run: %s", advice.Command("etcdha daemon check --config "+text.Quote(o.Settings.File))))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/installation"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/keys"
@@ -17,7 +18,7 @@ import (
 // NoVerifyKey is the value of --verify-key that turns off the check of signatures.
 const NoVerifyKey = "none"
 
-const unsignedChangesHint = "to read changes from before the cluster began to sign, add --verify-key " + NoVerifyKey
+var unsignedChangesHint = advice.Prose("to read changes from before the cluster began to sign, add --verify-key " + NoVerifyKey)
 
 // AcceptsUnsigned reports whether the user has turned off the check of signatures.
 func (o *Store) AcceptsUnsigned() bool {

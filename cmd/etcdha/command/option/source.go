@@ -4,19 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -93,7 +92,7 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 			return nil, err
 		}
 		return nil, fail.WithHint(fail.Usagef("%s is a directory, not a snapshot", arg),
-			"if it is the data directory of a member, make a snapshot from it: etcdha restore salvage %s --out FILE", text.Quote(arg))
+			"if it is the data directory of a member, make a snapshot from it: %s", salvageToFile(arg))
 	case err == nil && !fi.Mode().IsRegular():
 		return nil, fail.Usagef("%s is not a file", arg)
 	case err == nil:
@@ -139,34 +138,33 @@ func (o *Source) withLineages(c *cmdline.Call, arg string, err error) error {
 		return err
 	}
 
-	hint := "specify a backup id, or select a lineage with --cluster NAME/LINEAGE"
+	hint := advice.Prose("specify a backup id, or select a lineage with --cluster NAME/LINEAGE")
 	if len(c.Args) == 1 && c.Args[0] == arg {
-		hint = "cannot determine which lineage belongs to the live cluster. " +
-			"Run the command for the lineage that you want; the newest is first:\n" + linesForLineages(c, arg, several)
+		hint = advice.Hintf("cannot determine which lineage belongs to the live cluster. "+
+			"Run the command for the lineage that you want; the newest is first:\n%s", linesForLineages(c, arg, several))
 	}
 
 	if several.InOneStore {
 		newest := several.Newest[len(several.Newest)-1]
-		hint += fmt.Sprintf(
-			"\nif the cluster with the newest backup has replaced the others, make %q select it from now on:\n  etcdha snapshot accept %s%s",
-			arg, newest.ID, o.Store.Repeat(c))
+		hint = advice.Hintf("%s\nif the cluster with the newest backup has replaced the others, make %q select it from now on:\n  %s",
+			hint, arg, advice.Command("etcdha snapshot accept "+newest.ID+o.Store.Repeat(c)))
 	}
 	return fail.ReplaceHint(err, "%s", hint)
 }
 
 // linesForLineages returns the user's command line once for each lineage, changed to select that lineage, the newest first.
-func linesForLineages(c *cmdline.Call, arg string, several *snapshot.LineagesError) string {
-	var lines []string
+func linesForLineages(c *cmdline.Call, arg string, several *snapshot.LineagesError) advice.Hint {
+	var lines []advice.Hint
 	for _, b := range slices.Backward(several.Newest) {
 		line := Retype(c, b.ID)
 		// The argument "latest" can be replaced by the ID of the lineage's newest backup. Any other argument must stay, so
 		// select the lineage with --cluster instead.
 		if arg != snapshot.Latest {
-			line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
+			line = advice.Commandf("%s --cluster %s", Retype(c, arg), text.Quote(several.Cluster+"/"+b.Cluster.Lineage))
 		}
-		lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
+		lines = append(lines, advice.Hintf("from %s:\n  %s", text.Line(b.Writer()), line))
 	}
-	return strings.Join(lines, "\n")
+	return advice.Lines(lines...)
 }
 
 // OpenBackup opens the backup that an argument names, such as "latest", even if a file has that name.

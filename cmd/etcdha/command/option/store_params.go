@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -297,7 +298,7 @@ func refuseURL(c *cli.Context, url string) error {
 	scheme, _, _ := strings.Cut(url, ":")
 	err := fail.Usagef("the argument that begins with \"%s:\" is a URL, but %s needs a FILE on this host", scheme, c.Command.HelpName)
 	return fail.WithHint(err, "for a backup in a store, use --store URL and the backup id or \"latest\"\n"+
-		"to copy another tool's object from S3 to this host: etcdha snapshot get %s FILE", ObjectURL)
+		"to copy another tool's object from S3 to this host: %s", advice.Commandf("etcdha snapshot get %s FILE", ObjectURL))
 }
 
 // stringValues returns the positional arguments and the values of all string flags.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -39,7 +40,8 @@ func (o *recoverOptions) checkFile(c *cmdline.Call) error {
 	}
 
 	if o.hasStore() {
-		c.Log.Warn("the configured stores are not read, and may have newer data", "hint", "to see their plan: etcdha recover --dry-run")
+		c.Log.Warn("the configured stores are not read, and may have newer data",
+			"hint", advice.Hintf("to see their plan: %s", advice.Command("etcdha recover --dry-run")))
 	}
 	o.store.URLs = cli.StringSlice{}
 	c.Name += " " + text.Quote(c.Args[0]) // suggested command lines must include the file
@@ -93,11 +95,10 @@ func printUsesOfFile(c *cmdline.Call, v *recovery.View) {
 		return
 	}
 
-	extract := "etcdha snapshot extract " + text.Quote(v.Backup.ID) + c.Repeat("identity")
+	file := text.Quote(v.Backup.ID) + c.Repeat("identity")
+	extract := advice.Commandf("etcdha snapshot extract %s --prefix KEY", file)
 	if v.Backup.Content.UID != "" {
-		extract += " TYPE/NAME -n NAMESPACE | kubectl apply --server-side -f -"
-	} else {
-		extract += " --prefix KEY"
+		extract = advice.Commandf("etcdha snapshot extract %s TYPE/NAME -n NAMESPACE | kubectl apply --server-side -f -", file)
 	}
 
 	printTask(c, "To get single objects back, while the cluster keeps running (docs/objects.md)", extract)
@@ -106,9 +107,9 @@ func printUsesOfFile(c *cmdline.Call, v *recovery.View) {
 
 // restoreCommandLine returns the command that restores the snapshot file regardless of the data on the hosts. It omits
 // --yes, so that the user has to confirm again.
-func restoreCommandLine(c *cmdline.Call, v *recovery.View) string {
+func restoreCommandLine(c *cmdline.Call, v *recovery.View) advice.Command {
 	kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "yes" || flag == "dry-run" })
-	return c.Name + c.Repeat(kept...) + v.ReplaceFlag()
+	return advice.Command(c.Name + c.Repeat(kept...) + v.ReplaceFlag())
 }
 
 // refuseAtFile returns a usage error for --at FILE. The hint shows the correct command for restoring the file.

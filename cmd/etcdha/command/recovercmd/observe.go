@@ -111,7 +111,8 @@ func observeHost(ctx context.Context, c *cmdline.Call, o *observeOptions) error 
 		h.Backup = nil
 		h.BackupErr = backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
-		h.BackupHint = fail.Hint(backupErr)
+		hint := fail.Hint(backupErr)
+		h.BackupHint, h.BackupCommands = hint.Text, hint.Commands
 	}
 
 	_, err = option.JSON.Print(c.Stdout, h)

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
@@ -44,7 +45,7 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 		passed = v.PassedOver()
 	}
 	for _, what := range passed {
-		console.Printf(c.Stdout, "Passed over: %s\n", option.AddTypedFlags(c, what))
+		console.Printf(c.Stdout, "Passed over: %s\n", what)
 	}
 	if v.NeedsContent() {
 		printAlternatives(c, v.Alternatives())
@@ -60,7 +61,7 @@ func printAlternatives(c *cmdline.Call, all []recovery.Alternative) {
 	switch {
 	case c.DryRun:
 		for _, a := range all {
-			console.Printf(c.Stdout, "Passed over: %s\n", option.AddTypedFlags(c, a.Detail))
+			console.Printf(c.Stdout, "Passed over: %s\n", option.AddTypedFlags(c, a.Advice()))
 		}
 	case len(all) == 1:
 		console.Printf(c.Stdout, "Passed over: %s; see --dry-run\n", all[0].Brief)
@@ -108,7 +109,7 @@ func printUnreadStores(c *cmdline.Call, v *recovery.View) {
 
 	for _, h := range v.Hosts {
 		if h.Service == recovery.ServiceRuns && !v.IsRetired(h) {
-			console.Printf(c.Stdout, "%s runs the etcdha service. To use its stores, run etcdha recover there.\n", h.Name)
+			console.Printf(c.Stdout, "%s runs the etcdha service. To use its stores, run %s there.\n", h.Name, advice.Command("etcdha recover"))
 			return
 		}
 	}

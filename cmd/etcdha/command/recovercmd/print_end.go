@@ -10,10 +10,13 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 )
+
+const listNodes advice.Command = "kubectl get nodes"
 
 // printEnd prints the final state of the cluster, any lost writes, and the tasks that remain for the user.
 func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress, endpoint recovery.Endpoint) {
@@ -46,16 +49,16 @@ func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *
 	}
 }
 
-func (r *result) addTask(why, command string) {
+func (r *result) addTask(why string, command advice.Command) {
 	r.Tasks = append(r.Tasks, taskResult{Text: why, Command: command})
 }
 
 func (o *recoverOptions) addTasks(c *cmdline.Call, tasks []recovery.Task) {
 	for _, task := range tasks {
 		if task.NeedsStore {
-			task.Command += o.store.Repeat(c)
+			task.Command += advice.Command(o.store.Repeat(c))
 		}
-		o.result.addTask(task.Why, option.AddTypedFlags(c, task.Command))
+		o.result.addTask(task.Why, option.WithTypedFlags(c, task.Command))
 	}
 }
 
@@ -68,7 +71,8 @@ func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.Vie
 
 	nodes, err := hosts.Nodes(ctx)
 	if err != nil {
-		p.call.Log.Warn("cannot list the Nodes, so some may belong to lost hosts", "error", err, "hint", "to check: kubectl get nodes")
+		p.call.Log.Warn("cannot list the Nodes, so some may belong to lost hosts", "error", err,
+			"hint", advice.Hintf("to check: %s", listNodes))
 	}
 
 	if v.HasStaleClients() {
@@ -81,13 +85,13 @@ func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.Vie
 	}
 	if line != "" && !hasSameHosts {
 		o.result.addTask("Kubernetes still has Node objects for the lost hosts. If those hosts will not return, run",
-			"kubectl delete node"+line)
+			advice.Command("kubectl delete node"+line))
 	}
 
 	if len(v.Moves) > 0 {
 		o.result.addTask(
 			"Other machines and ConfigMaps may still have the old addresses (docs/recover.md#new-addresses). To see which nodes have not come back",
-			"kubectl get nodes")
+			listNodes)
 	}
 }
 
@@ -96,12 +100,12 @@ func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.Vie
 func (o *recoverOptions) addRestarts(v *recovery.View, mayHaveWorkers bool) {
 	if !slices.ContainsFunc(v.Hosts, func(h *recovery.Host) bool { return h.APIServer.File != "" }) {
 		o.result.addTask("No host of this recovery runs kube-apiserver. Restart it, kube-controller-manager and kube-scheduler. "+
-			"With kubeadm, run on each control-plane node", "etcdha host restart apiserver")
+			"With kubeadm, run on each control-plane node", advice.Command("etcdha host restart apiserver"))
 	}
 
 	if mayHaveWorkers {
 		o.result.addTask("The kubelets may still have objects that are newer than the restored data. Run on each worker",
-			"systemctl restart kubelet")
+			advice.Command("systemctl restart kubelet"))
 	}
 }
 
@@ -125,9 +129,9 @@ func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string, hasSaved b
 	}
 }
 
-func printTask(c *cmdline.Call, why, command string) {
+func printTask(c *cmdline.Call, why string, command advice.Command) {
 	for line := range strings.SplitSeq(why+":", "\n") {
 		console.Printf(c.Stdout, "\n%s", line)
 	}
-	console.PrintNext(c.Stdout, "%s", command)
+	console.PrintNext(c.Stdout, command)
 }

@@ -1,7 +1,6 @@
 package recovercmd
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,12 +8,13 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const startService = "systemctl enable --now etcdha"
+const startService advice.Command = "systemctl enable --now etcdha"
 
 // addServiceTasks adds tasks to start or reinstall the etcdha service, so that scheduled backups, capture and alerts resume.
 func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isLocal func(host string) bool) {
@@ -28,14 +28,18 @@ func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isLo
 	case len(installed) > 0:
 		_, where := chooseHost(installed, isLocal)
 		o.result.addTask("The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where,
-			"etcdha init"+recovery.HostsFlag(s.Missing))
+			advice.Command("etcdha init"+recovery.HostsFlag(s.Missing)))
 	default:
 		i, where := chooseHost(s.Missing, isLocal)
 		why := "The etcdha service is missing on these hosts. " +
 			"Unless it runs elsewhere, or cron takes the backups, nothing protects the cluster.\n" +
 			"To set it up, run " + where + ", with the store's credentials and any recovery key"
-		start := cmp.Or(recovery.HostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
-		o.result.addTask(why, o.initCommandLine(c, v.Backup)+start)
+		others := recovery.HostsFlag(slices.Delete(s.Missing, i, i+1))
+		setUp := advice.Command("etcdha init" + o.initFlags(c, v.Backup) + others)
+		if others == "" {
+			setUp += " && " + startService
+		}
+		o.result.addTask(why, setUp)
 	}
 }
 
@@ -47,16 +51,16 @@ func chooseHost(hosts []*recovery.Host, isLocal func(host string) bool) (index i
 	return 0, "on " + hosts[0].Name
 }
 
-// initCommandLine returns the "etcdha init" command that sets up the first host. The command works in any shell that
+// initFlags returns the flags with which "etcdha init" sets up the first host. They work in any shell that
 // has the store's credentials.
-func (o *recoverOptions) initCommandLine(c *cmdline.Call, b *recovery.Backup) string {
+func (o *recoverOptions) initFlags(c *cmdline.Call, b *recovery.Backup) string {
 	url, _ := option.Locate(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])) // init reports the error
-	line := "etcdha init --store " + quoteLocation(url)
+	flags := " --store " + quoteLocation(url)
 	if b.Name != option.DefaultName {
-		line += " --cluster " + text.Quote(b.Name)
+		flags += " --cluster " + text.Quote(b.Name)
 	}
 	if len(b.Keys) == 0 {
-		return line
+		return flags
 	}
 
 	key := "FILE"
@@ -69,15 +73,15 @@ func (o *recoverOptions) initCommandLine(c *cmdline.Call, b *recovery.Backup) st
 	if c.IsSet("identity") && len(given) == 1 {
 		key = quoteLocation(given[0])
 	}
-	line += " --recovery-key " + key
+	flags += " --recovery-key " + key
 
 	for _, file := range o.store.VerifyKeyFiles() {
-		line += " --verify-key " + quoteLocation(file)
+		flags += " --verify-key " + quoteLocation(file)
 	}
 	if o.store.AcceptsUnsigned() {
-		line += " --verify-key " + option.NoVerifyKey
+		flags += " --verify-key " + option.NoVerifyKey
 	}
-	return line
+	return flags
 }
 
 // hasKeyOf reports whether a file contains the private key of one of the recipients. It returns false for a pipe, which

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
@@ -16,7 +17,8 @@ func TestCommandForASkippedBackupRepeatsTheStoreFlag(t *testing.T) {
 	c.DryRun = true
 
 	v := new(recovery.View)
-	other := recovery.Alternative{Detail: "etcdha snapshot get ID backup.db && etcdha recover backup.db"}
+	const use = "etcdha snapshot get ID backup.db && etcdha recover backup.db"
+	other := recovery.Alternative{Detail: use, Commands: []advice.Command{use}}
 	v.Backup = &recovery.Backup{Alternatives: []recovery.Alternative{other}}
 	v.Hosts = []*recovery.Host{{Backup: v.Backup}}
 	printStores(c, v, 1)

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -234,8 +235,8 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 
 	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
-		console.PrintThen(c.Stderr,
-			"The Kubernetes API may be down, but the data is unchanged. To start the API without rolling back:", c.Name+c.Repeat(kept...))
+		console.PrintThen(c.Stderr, "The Kubernetes API may be down, but the data is unchanged. To start the API without rolling back:",
+			advice.Command(c.Name+c.Repeat(kept...)))
 	}
 
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
@@ -331,7 +332,7 @@ func (o *recoverOptions) approve(
 		return plan, console.Approve(ctx, false, "Do this?")
 	case again:
 		_, flags := plan.OpenRisks()
-		return nil, fail.WithHint(fail.Unsafef("this plan was not approved"), "to run this plan: %s%s", c.Retyped(), flags)
+		return nil, fail.WithHint(fail.Unsafef("this plan was not approved"), "to run this plan: %s", advice.Commandf("%s%s", c.Retyped(), flags))
 	case !o.yes:
 		return nil, cmp.Or(plan.Unanswered(), fail.WithHint(fail.Usagef("cannot ask for confirmation without a terminal"),
 			"add --yes to run the plan"))
@@ -377,7 +378,7 @@ func (o *recoverOptions) runDry(ctx context.Context, c *cmdline.Call, r *recover
 	}
 	if len(obstacles) > 0 {
 		return fail.WithHint(errors.New("a recovery would not succeed now"),
-			"%s", cmp.Or(fail.Hint(errors.Join(obstacles...)), "fix the problem, and try again"))
+			"%s", fail.Hint(errors.Join(obstacles...)).Or(advice.Prose("fix the problem, and try again")))
 	}
 
 	console.Printf(c.Stdout, "If all disks were lost now, %s would be restored.\n", v.Stored())
@@ -391,9 +392,9 @@ func (o *recoverOptions) runDry(ctx context.Context, c *cmdline.Call, r *recover
 // whyNoBackup returns the error of the stores, with its hint. It is meaningful only if v has no backup.
 func (o *recoverOptions) whyNoBackup(v *recovery.View) error {
 	h := v.BestInformed()
-	return cmp.Or(o.storeErr, fail.WithHint(errors.New(h.BackupErr), "%s", h.BackupHint))
+	return cmp.Or(o.storeErr, fail.WithHint(errors.New(h.BackupErr), "%s", h.BackupAdvice()))
 }
 
-func hintOf(storeErr error) string {
-	return cmp.Or(fail.Hint(storeErr), "make the store readable, and repeat the command")
+func hintOf(storeErr error) advice.Hint {
+	return fail.Hint(storeErr).Or(advice.Prose("make the store readable, and repeat the command"))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
@@ -34,8 +35,8 @@ type endpointResult struct {
 
 // taskResult is a task that remains for the user after a recovery.
 type taskResult struct {
-	Text    string `json:"text"`
-	Command string `json:"command"`
+	Text    string         `json:"text"`
+	Command advice.Command `json:"command"`
 }
 
 type stepResult struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -120,7 +121,8 @@ func (o *recoverOptions) checkReadable(v *recovery.View) error {
 
 	why := o.whyNoBackup(v)
 	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, why)
-	return fail.WithHint(err, "%s", cmp.Or(fail.Hint(why), "to list all restorable moments: etcdha snapshot list --history"))
+	list := advice.Hintf("to list all restorable moments: %s", advice.Command("etcdha snapshot list --history"))
+	return fail.WithHint(err, "%s", fail.Hint(why).Or(list))
 }
 
 // previewOf describes which objects a rollback would change. It returns "" if the recovery is not a rollback.
@@ -161,5 +163,5 @@ func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 		omitted = append(omitted, "cluster")
 	}
 	kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(omitted, flag) })
-	console.PrintThen(c.Stdout, "To undo this:", line+c.Repeat(kept...))
+	console.PrintThen(c.Stdout, "To undo this:", advice.Command(line+c.Repeat(kept...)))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/check"
@@ -129,7 +130,7 @@ func (o *restoreCheckOptions) report(c *cmdline.Call, src *source.Source, restor
 func withOwnDirectory(err error, seen *membership.Observation) error {
 	own := usedEtcd()
 	isMember := seen.MemberAt(peerURLsOf(own)) != nil
-	if fail.Hint(err) == "" || !isMember || own.DataDir() == "" {
+	if fail.Hint(err).IsZero() || !isMember || own.DataDir() == "" {
 		return err
 	}
 	return fail.ReplaceHint(err, "%s\non this host, %s runs etcd on %s", fail.Hint(err), own.Path, own.DataDir())
@@ -154,7 +155,7 @@ func (o *restoreCheckOptions) refuseOwn(
 			"this command compares a restored cluster with the backup that it was restored from. "+
 				"If you have just restored the cluster, then either etcd does not use the restored directory, "+
 				"or this backup is the wrong one, because it was taken after that restore\n"+
-				"specify the id of the backup that was restored; to list the ids: etcdha snapshot list")
+				"specify the id of the backup that was restored; to list the ids: %s", advice.Command("etcdha snapshot list"))
 	}
 	return err
 }

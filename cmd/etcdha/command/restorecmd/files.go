@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -65,11 +66,11 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	}
 
 	b := src.Backup
-	elsewhere := func() string {
+	elsewhere := func() advice.Hint {
 		if earlier := source.WithKeys(ctx, src.Catalog, b); earlier != nil {
-			return "unless the CAs were replaced since: etcdha restore files " + earlier.ID + " --apply" + o.source.Store.Repeat(c)
+			return advice.Hintf("unless the CAs were replaced since: %s", o.applyCommand(c, earlier.ID))
 		}
-		return "to include them, take an encrypted backup as root on a control-plane node"
+		return advice.Prose("to include them, take an encrypted backup as root on a control-plane node")
 	}
 	if b.Files == nil {
 		return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID), "%s", elsewhere())
@@ -144,11 +145,16 @@ func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, fil
 	_ = tab.Flush()
 
 	if missing > 0 {
-		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
+		console.PrintNext(c.Stdout, o.applyCommand(c, id))
 	}
 	if len(differ) > 0 && o.apply {
 		return fail.WithHint(fmt.Errorf("this host has other certificates or keys than the backup: %s", strings.Join(differ, ", ")),
 			"if they are not those of this cluster, move these files elsewhere, then run the command again")
 	}
 	return nil
+}
+
+// applyCommand returns the command that writes the missing files of a backup.
+func (o *restoreFilesOptions) applyCommand(c *cmdline.Call, id string) advice.Command {
+	return advice.Commandf("etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
 }

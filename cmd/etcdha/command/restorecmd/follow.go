@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/text"
@@ -31,8 +32,12 @@ func standbyCommand() *cli.Command {
 		Usage:     "keep a standby db up to date with a store, ready for a restore on this host",
 		UsageText: "etcdha restore follow --store s3://bucket/prefix --identity key.txt --data-dir /var/lib/etcd",
 		Description: `Run the command at a second site. It needs only read access to the store. When the first
-site is lost, run 'etcdha restore now' with the same --data-dir. The restore uses the standby
-db. If the store is unavailable, it prints the line that restores the standby db alone.`,
+site is lost, restore with the same --data-dir:
+
+  etcdha restore now --data-dir DIR
+
+The restore uses the standby db. If the store is unavailable, it prints the line that
+restores the standby db alone.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.StringFlag{
@@ -85,13 +90,14 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	switch {
 	case errors.Is(err, replay.ErrRestored):
 		console.Printf(c.Stdout,
-			"A member was restored in %s. Once that member is running, remove the standby db, which is no longer needed:\n  rm -r %s\n", o.dataDir,
-			text.Quote(filepath.Join(o.dataDir, datadir.Standby)))
+			"A member was restored in %s. Once that member is running, remove the standby db, which is no longer needed:\n  %s\n", o.dataDir,
+			advice.Command("rm -r "+text.Quote(filepath.Join(o.dataDir, datadir.Standby))))
 	case ctx.Err() == nil || state.Revision == 0:
 		return err
 	default:
 		console.Printf(c.Stdout, "The standby in %s is at revision %d\n", o.dataDir, state.Revision)
-		console.PrintNext(c.Stdout, "etcdha restore now --kubernetes --target FILE --data-dir %s%s", text.Quote(o.dataDir), o.store.Repeat(c))
+		console.PrintNext(c.Stdout,
+			advice.Commandf("etcdha restore now --kubernetes --target FILE --data-dir %s%s", text.Quote(o.dataDir), o.store.Repeat(c)))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
@@ -78,7 +79,7 @@ func doubtOf(choice *source.Choice) error {
 		if last := choice.Later[n-1]; last.Cluster.Lineage != choice.Backup.Cluster.Lineage && !last.Trusted() {
 			err := fmt.Errorf("the standby does not follow the cluster's newest lineage (cluster history), "+
 				"because that lineage's last backup is suspicious (may lack data): backup %s %s", last.ID, last.Suspicious)
-			return fail.WithHint(err, "if this is expected: etcdha snapshot accept %s", last.ID)
+			return fail.WithHint(err, "if this is expected: %s", advice.Command("etcdha snapshot accept "+last.ID))
 		}
 	}
 	return fail.ReplaceHint(choice.Unreadable, "take a new backup")

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/cri"
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -181,8 +182,9 @@ func (o *kubeadmConfigOptions) checkKeys(c *cmdline.Call, cluster *host.KubeadmC
 	}
 
 	return fail.WithHint(fail.Unsafef("this host lacks keys of the cluster:\n  %s", strings.Join(missing, "\n  ")),
-		"put these files in place, and repeat the command\nto take them from a backup: etcdha restore files ID --apply\n"+
-			"if they are lost for good: %s --accept-missing-keys", option.RetypeWithout(c, "accept-missing-keys"))
+		"put these files in place, and repeat the command\nto take them from a backup: %s\nif they are lost for good: %s",
+		advice.Command("etcdha restore files ID --apply"),
+		advice.Commandf("%s --accept-missing-keys", option.RetypeWithout(c, "accept-missing-keys")))
 }
 
 // cluster reads kubeadm's settings from the source that the user has named.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -110,32 +111,34 @@ func (o *restoreOptions) unnamedError(c *cmdline.Call, all, local []membership.T
 	dir := dataDirOf(o.member)
 	line := option.RetypeWithout(c, memberFlags...)
 	if !c.IsSet("data-dir") { // the default depends on the name
-		line += " --data-dir " + text.Quote(dir)
+		line = advice.Commandf("%s --data-dir %s", line, text.Quote(dir))
 	}
+	lineWith := func(flags string) advice.Hint { return advice.Hintf("  %s", advice.Commandf("%s%s", line, flags)) }
 
-	var names, withAll, alone []string
+	var names []string
+	var withAll, alone []advice.Hint
 	for _, m := range local {
 		names = append(names, m.Name)
-		withAll = append(withAll, "  "+line+flagsOfMember(m, all...))
-		alone = append(alone, "  "+line+flagsOfMember(m, m))
+		withAll = append(withAll, lineWith(flagsOfMember(m, all...)))
+		alone = append(alone, lineWith(flagsOfMember(m, m)))
 	}
 
-	var choices []string
+	var choices []advice.Hint
 	if len(c.Args) == 0 || !option.IsDir(c.Args[0]) { // see checkDirs
-		choices = append(choices, fmt.Sprintf("to restore all %d members, begin here; the line prints those for the other hosts:", len(all)))
+		choices = append(choices, advice.Hintf("to restore all %d members, begin here; the line prints those for the other hosts:", len(all)))
 		choices = append(choices, withAll...)
 	}
-	choices = append(choices, "to restore only this host, and let the others join it afterwards:")
+	choices = append(choices, advice.Prose("to restore only this host, and let the others join it afterwards:"))
 	choices = append(choices, alone...)
 
 	if isMembersDir := o.setAside || isSameDir(dir, o.own.DataDir()); !isMembersDir {
 		scratch := membership.TargetMember{Name: host.DefaultName, PeerURLs: []string{scratchPeerURL}}
-		choices = append(choices, "to look at the data, in an etcd beside the cluster:", "  "+line+flagsOfMember(scratch, scratch))
+		choices = append(choices, advice.Prose("to look at the data, in an etcd beside the cluster:"), lineWith(flagsOfMember(scratch, scratch)))
 	}
 
 	err := fail.Unsafef("this host runs %s, one of %d voters, but no members are named: each host would get a cluster of its own",
 		english.WordSeries(names, "or"), len(all))
-	return fail.WithHint(err, "%s", strings.Join(choices, "\n"))
+	return fail.WithHint(err, "%s", advice.Lines(choices...))
 }
 
 // targetsOf returns members as a restore names them, sorted by name.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -94,38 +95,47 @@ func (o *restoreOptions) printOwnSteps(ctx context.Context, w io.Writer, r *rest
 		return err
 	}
 
-	stop, start := "etcdha host stop etcd", "etcdha host start etcd"
+	stop, start := advice.Command("etcdha host stop etcd"), advice.Command("etcdha host start etcd")
 	if host.FindAPIServer() != nil {
-		stop, start = "etcdha host stop apiserver etcd", "etcdha host start etcd apiserver"
+		stop, start = advice.Command("etcdha host stop apiserver etcd"), advice.Command("etcdha host start etcd apiserver")
 	}
 	if host.CheckCanDisable(o.own) != nil {
-		stop, start = "systemctl stop "+o.own.Name, "systemctl start "+o.own.Name
+		stop, start = advice.Command("systemctl stop "+o.own.Name), advice.Command("systemctl start "+o.own.Name)
 	}
 	if o.own.Path == etcdflags.Manifest {
-		stop += "  # moves the manifest to " + o.stoppedPath(o.own.Path)
+		stop = advice.Commandf("%s  # moves the manifest to %s", stop, o.stoppedPath(o.own.Path))
 	}
 
-	var steps []string
+	var steps []advice.Hint
 	if len(edits) > 0 && o.ownEtcdIsActive(ctx) {
-		steps = append(steps, stop)
+		steps = append(steps, stop.Hint())
 	}
-	steps = slices.Concat(steps, edits, o.ownerSteps(dir))
+	for _, edit := range edits {
+		steps = append(steps, advice.Prose(edit))
+	}
+	steps = append(steps, o.ownerSteps(dir)...)
 
+	last := start.Hint()
 	if o.hasOtherMembers() {
-		start = "Once every host is restored, and its old etcd is stopped: " + start
+		last = advice.Hintf("Once every host is restored, and its old etcd is stopped: %s", start)
 	}
-	steps = append(steps, start)
+	steps = append(steps, last)
 
 	console.Printf(w, "\nOn this host, %s runs etcd on %s. To start it on the restored data:\n", o.own.Path, o.own.DataDir())
 	if voters := len(r.Report.Members); voters > 1 && !o.hasOtherMembers() {
 		fmt.Fprintf(w, "(The snapshot's cluster had %d members. Stop etcd on the other hosts, and let them join afterwards.)\n", voters)
 	}
-	for i, step := range steps {
-		first, rest, _ := strings.Cut(step, "\n")
-		console.Printf(w, "  %d. %s\n", i+1, first)
-		console.PrintIndented(console.Verbatim(w), "     ", rest)
-	}
+	printNumbered(w, steps)
 	return nil
+}
+
+// printNumbered prints a list of steps. Only the first line of a step is wrapped, because the others may be lines of a file.
+func printNumbered(w io.Writer, steps []advice.Hint) {
+	for i, step := range steps {
+		first, rest, _ := strings.Cut(console.Unbroken(w, step), "\n")
+		console.Printf(w, "  %d. %s\n", i+1, first)
+		console.PrintIndented(console.Verbatim(w), "     ", advice.Prose(rest))
+	}
 }
 
 // ownEtcdIsActive reports whether this host's etcd runs, or kubelet would start it.

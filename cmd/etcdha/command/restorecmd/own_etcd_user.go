@@ -1,11 +1,11 @@
 package restorecmd
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -23,7 +23,7 @@ func (o *restoreOptions) serviceOwner() *restore.Owner {
 }
 
 // ownerSteps returns the steps that let etcd's user open the restored data in dir.
-func (o *restoreOptions) ownerSteps(dir string) (steps []string) {
+func (o *restoreOptions) ownerSteps(dir string) (steps []advice.Hint) {
 	user := o.own.User()
 	if user == "" {
 		return nil
@@ -31,11 +31,12 @@ func (o *restoreOptions) ownerSteps(dir string) (steps []string) {
 
 	wanted, err := restore.ParseOwner(user)
 	if err != nil || statOf(filepath.Join(dir, "member")).Uid != uint32(wanted.UID) {
-		line := "chown -R " + text.Quote(user) + " " + text.Quote(dir)
+		dirs := text.Quote(dir)
 		if o.member.WALDir != "" {
-			line += " " + text.Quote(o.member.WALDir)
+			dirs += " " + text.Quote(o.member.WALDir)
 		}
-		steps = append(steps, "etcd runs as the user "+user+", who does not own the restored files. As root:\n"+line)
+		chown := advice.Commandf("chown -R %s %s", text.Quote(user), dirs)
+		steps = append(steps, advice.Hintf("etcd runs as the user %s, who does not own the restored files. As root:\n%s", user, chown))
 	}
 
 	// A container reaches its volume without passing through the host's directories.
@@ -43,7 +44,7 @@ func (o *restoreOptions) ownerSteps(dir string) (steps []string) {
 		st := statOf(parent)
 		isOfUser := st.Uid == uint32(wanted.UID) || st.Gid == uint32(wanted.GID) && st.Mode&0o010 != 0
 		if !isOfUser && st.Mode&0o001 == 0 {
-			steps = append(steps, fmt.Sprintf("The user %s may be unable to enter %s. Allow that, or restore elsewhere.", user, parent))
+			steps = append(steps, advice.Hintf("The user %s may be unable to enter %s. Allow that, or restore elsewhere.", user, parent))
 		}
 	}
 	return steps

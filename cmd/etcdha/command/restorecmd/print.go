@@ -73,8 +73,9 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	}
 
 	if o.KeepRevision {
-		fmt.Fprint(w, "\nThe revision was not raised, so restart all clients: their watches would miss writes.\n"+
-			"If the cluster has newer backups, its next backup will be suspicious. To clear that mark, run etcdha snapshot accept ID\n")
+		console.Printf(w, "\nThe revision was not raised, so restart all clients: their watches would miss writes.\n"+
+			"If the cluster has newer backups, its next backup will be suspicious. To clear that mark, run %s\n",
+			advice.Command("etcdha snapshot accept ID"))
 	}
 }
 
@@ -92,17 +93,20 @@ func oldDataOf(o restore.Options) string {
 // printInherited warns about state that the restored cluster inherits from the snapshot: logins, active alarms, and an etcd
 // downgrade that was in progress.
 func printInherited(w io.Writer, r *dbfile.Report) {
+	warn := func(format string, args ...any) {
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, console.Unbroken(w, advice.Hintf(format, args...))))
+	}
+
 	if r.AuthEnabled {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow,
-			"users      authentication is on, with the users, roles and passwords from the time of the snapshot"))
+		warn("users      authentication is on, with the users, roles and passwords from the time of the snapshot")
 	}
 	for _, a := range r.Alarms {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf(
-			"alarm      %s is set in the snapshot and blocks writes; once the cluster is up, run: etcdctl alarm disarm", a.Type)))
+		warn("alarm      %s is set in the snapshot and blocks writes; once the cluster is up, run: %s",
+			a.Type, advice.Command("etcdctl alarm disarm"))
 	}
 	if r.DowngradeTo != "" {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  the snapshot was taken during a downgrade to %s; "+
-			"to cancel the downgrade once the cluster is up, run: etcdctl downgrade cancel", r.DowngradeTo)))
+		warn("downgrade  the snapshot was taken during a downgrade to %s; to cancel the downgrade once the cluster is up, run: %s",
+			r.DowngradeTo, advice.Command("etcdctl downgrade cancel"))
 	}
 }
 
@@ -145,12 +149,12 @@ func (o *restoreOptions) printStart(ctx context.Context, c *cmdline.Call, src *s
 	// A standby or a data directory is gone or has changed by the time of the check.
 	isStandby := src.Backup == nil && src.Replayed != nil
 	if !isStandby && (len(c.Args) == 0 || !option.IsDir(c.Args[0])) {
-		check := fmt.Sprintf("etcdha restore check %s%s --cluster-id %x", text.Quote(src.Name), o.moment.Repeat(c, src), r.ClusterID)
+		check := advice.Commandf("etcdha restore check %s%s --cluster-id %x", text.Quote(src.Name), o.moment.Repeat(c, src), r.ClusterID)
 		when := ""
 		if r.Report.AuthEnabled {
 			when = "With a login that has the root role:"
 		}
-		console.PrintThen(w, when, option.AddTypedFlags(c, check))
+		console.PrintThen(w, when, option.WithTypedFlags(c, check))
 	}
 	return nil
 }
@@ -184,6 +188,8 @@ func printFlags(w io.Writer, o restore.Options) error {
 	}
 
 	fmt.Fprint(w, "\nStart the members with these flags, and keep their other settings, such as certificates and client URLs:\n")
+
+	w = console.Verbatim(w)
 	for _, member := range flags {
 		fmt.Fprintf(w, "\n  etcd")
 		for _, flag := range member {

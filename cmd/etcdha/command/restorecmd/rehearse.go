@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -143,7 +144,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 		fmt.Fprintf(c.Stdout, "\n%s with the snapshot in %.1f s. A real recovery also needs time to restart the control plane\n",
 			console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
 		flags := o.moment.Repeat(c, src) + o.source.Store.Repeat(c)
-		console.PrintNext(c.Stdout, "etcdha restore %s --target FILE --data-dir DIR%s", text.Quote(src.Name), flags)
+		console.PrintNext(c.Stdout, advice.Commandf("etcdha restore %s --target FILE --data-dir DIR%s", text.Quote(src.Name), flags))
 	}
 	return err
 }
@@ -185,11 +186,12 @@ func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recove
 // keep prints how to connect to the cluster, and waits for the interrupt.
 func keep(ctx context.Context, w io.Writer, cluster *throwaway.Cluster) error {
 	config := cluster.Config()
-	fmt.Fprintf(w, "\nThe temporary cluster is running. Press Ctrl-C to delete it. To query it:\n\n"+
-		"  etcdctl --endpoints=%s \\\n    --cacert=%s --cert=%s --key=%s \\\n    get / --prefix --keys-only --limit=10\n",
+	query := advice.Commandf("etcdctl --endpoints=%s \\\n    --cacert=%s --cert=%s --key=%s \\\n    get / --prefix --keys-only --limit=10",
 		strings.Join(config.Endpoints, ","), text.Quote(config.CACert), text.Quote(config.Cert), text.Quote(config.Key))
+	fmt.Fprintf(w, "\nThe temporary cluster is running. Press Ctrl-C to delete it. To query it:\n\n  %s\n", console.Unbroken(w, query.Hint()))
 	if cluster.APIServer != nil {
-		fmt.Fprintf(w, "\n  kubectl --kubeconfig=%s get all --all-namespaces\n", text.Quote(cluster.APIServer.Kubeconfig))
+		list := advice.Commandf("kubectl --kubeconfig=%s get all --all-namespaces", text.Quote(cluster.APIServer.Kubeconfig))
+		console.Printf(w, "\n  %s\n", list)
 	}
 
 	<-ctx.Done()

@@ -2,10 +2,10 @@ package restorecmd
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -33,9 +33,9 @@ func withRepeatLine(c *cmdline.Call, err error) error {
 		return err
 	}
 
-	line := fmt.Sprint(option.RetypeWithout(c, "bump-revision"), " --bump-revision ", repeat.Bump)
+	line := advice.Commandf("%s --bump-revision %d", option.RetypeWithout(c, "bump-revision"), repeat.Bump)
 	if repeat.Bump == 0 {
-		line = option.RetypeWithout(c, "restore-id") + " --restore-id " + option.AsideSuffix()
+		line = advice.Commandf("%s --restore-id %s", option.RetypeWithout(c, "restore-id"), option.AsideSuffix())
 	}
 	return fail.WithHint(err, "run this line instead, and then the lines that it prints on all other hosts:\n  %s\n"+
 		"on a host that you have restored already, add --set-aside", line)

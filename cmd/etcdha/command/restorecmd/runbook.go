@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -149,7 +150,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 	}
 	if !seen.HasQuorum {
 		return nil, fail.WithHint(errors.New("cannot generate the runbook: the cluster has no quorum"),
-			"docs/disasters.md has recovery steps for any cluster; begin with: etcdha member status")
+			"docs/disasters.md has recovery steps for any cluster; begin with: %s", advice.Command("etcdha member status"))
 	}
 
 	book, err := runbook.Observe(ctx, seen, m.Client.Registry(m.Endpoints))
@@ -229,7 +230,7 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if book.Installer != nil {
 		return fail.WithHint(fail.Usagef("--check cannot test the recovery commands for a cluster managed by %s", book.Installer.Name),
-			"to test the backup: etcdha restore rehearse latest --kubernetes")
+			"to test the backup: %s", advice.Command("etcdha restore rehearse latest --kubernetes"))
 	}
 	if book.Backup == nil {
 		return fail.WithHint(fail.Usagef("--check needs a backup"), "give --store, or set ETCDHA_STORE")
@@ -273,7 +274,8 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 		return err
 	}
 
-	console.PrintNext(c.Stdout, "etcdha restore runbook%s > new && mv new runbook.md", option.RepeatConnection(c)+o.source.Store.Repeat(c))
+	flags := option.RepeatConnection(c) + o.source.Store.Repeat(c)
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha restore runbook%s > new && mv new runbook.md", flags))
 	return nil
 }
 

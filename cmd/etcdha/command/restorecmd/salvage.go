@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -89,8 +90,8 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 
 	if plan.Err() != nil && len(plan.Doubtful) > 0 {
 		err = fail.ReplaceHint(err, "another member or a backup may still have the undamaged data; "+
-			"to make a snapshot without the values that look damaged:\n%s --accept-missing --out %s",
-			o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
+			"to make a snapshot without the values that look damaged:\n%s",
+			advice.Commandf("%s --accept-missing --out %s", o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db"))))
 	}
 
 	out := s.output()
@@ -132,12 +133,12 @@ func (o *salvageOptions) checkHasBackups(c *cmdline.Call, plan *option.Salvage) 
 
 // repeat returns this command line with its data directories and its store, encryption and signing flags. It also repeats
 // extraFlags.
-func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, extraFlags ...string) string {
+func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, extraFlags ...string) advice.Command {
 	flags := c.Repeat(extraFlags...) + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
 	if c.IsTyped("store") && o.wouldBePlain(newest) {
 		flags += " --encrypt-to RECIPIENT"
 	}
-	return "etcdha restore salvage" + quoteAll(c.Args) + flags
+	return advice.Command("etcdha restore salvage" + quoteAll(c.Args) + flags)
 }
 
 func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot.Backup) {
@@ -146,7 +147,7 @@ func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot
 		if c.IsTyped("store") {
 			console.PrintThen(c.Stdout, "To write the snapshot file and add it to the store as a backup:", line)
 		} else {
-			console.PrintNext(c.Stdout, "%s", line)
+			console.PrintNext(c.Stdout, line)
 		}
 		return
 	}
@@ -156,10 +157,10 @@ func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot
 
 	fmt.Fprintf(c.Stdout, "\nSnapshot saved at %s\n", text.Line(o.out))
 	if s.Verdict == salvage.Partial && newest != nil {
-		console.PrintNext(c.Stdout, "etcdha snapshot diff %s %s%s", newest.ID, text.Quote(o.out), o.store.Repeat(c))
+		console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot diff %s %s%s", newest.ID, text.Quote(o.out), o.store.Repeat(c)))
 		return
 	}
-	console.PrintNext(c.Stdout, "etcdha restore rehearse %s", text.Quote(o.out))
+	console.PrintNext(c.Stdout, advice.Command("etcdha restore rehearse "+text.Quote(o.out)))
 }
 
 // write writes the snapshot to --out and to the stores on the command line. After an error, s.result is set only if the

@@ -43,7 +43,7 @@ func (o *restoreOptions) printServing(w io.Writer, c *cmdline.Call, s servingClu
 	}
 
 	fmt.Fprint(w, "If the restored data replaces it, every write since the snapshot is lost. Save it before you stop its members:\n")
-	console.PrintIndented(w, "  ", option.AddTypedFlags(c, "etcdha snapshot save FILE"+endpointsFlag(s.seen, nil)))
+	console.Printf(w, "  %s\n", option.WithTypedFlags(c, advice.Command("etcdha snapshot save FILE"+endpointsFlag(s.seen, nil))))
 	if s.seen.State().Count().Tolerates() > 0 {
 		console.Printf(w, "To repair only %s, do not use the restored data. Stop its etcd, and run:\n", s.member.Label())
 		o.printRejoin(w, c, s)
@@ -60,26 +60,26 @@ func (o *restoreOptions) printRejoin(w io.Writer, c *cmdline.Call, s servingClus
 
 	// The lines below set data aside before they change the members, so a refusal would come too late.
 	rebuild := membership.Replace(s.member.ID.String(), s.member.Label(), s.member.PeerURLs)
-	if obstacle := s.seen.Obstacle(rebuild); obstacle != "" && s.situation == memberDown {
-		console.PrintIndented(w, "  ", option.AddTypedFlags(c, obstacle)+"\nthen:")
+	if obstacle := s.seen.Obstacle(rebuild); !obstacle.IsZero() && s.situation == memberDown {
+		console.PrintIndented(w, "  ", advice.Hintf("%s\nthen:", option.AddTypedFlags(c, obstacle)))
 	}
 
 	others := endpointsFlag(s.seen, s.member)
 	if hasCommon(peerURLsOf(o.own), s.member.PeerURLs) {
-		console.PrintIndented(w, "  ", option.AddTypedFlags(c, "etcdha host set-aside && etcdha member join"+others))
+		console.Printf(w, "  %s\n", option.WithTypedFlags(c, advice.Command("etcdha host set-aside && etcdha member join"+others)))
 		return
 	}
 
 	// No unit or manifest describes the member, so the user starts its etcd.
-	var lines []string
+	var command advice.Command
 	if s.situation == memberDown {
 		for _, dir := range slices.DeleteFunc([]string{filepath.Join(dataDirOf(o.member), "member"), o.member.WALDir}, isEmpty) {
-			lines = append(lines, "mv "+text.Quote(dir)+" "+text.Quote(filepath.Clean(dir)+"."+option.AsideSuffix()))
+			command += advice.Commandf("mv %s %s", text.Quote(dir), text.Quote(filepath.Clean(dir)+"."+option.AsideSuffix())) + " && "
 		}
 	}
-	lines = append(lines, option.AddTypedFlags(c, advice.ByHand.Rebuild(s.member.Label(), s.member.PeerURLs)+others))
+	command += option.WithTypedFlags(c, advice.ByHand.Rebuild(s.member.Label(), s.member.PeerURLs)+advice.Command(others))
 
-	console.PrintIndented(w, "  ", strings.Join(lines, " && "))
+	console.Printf(w, "  %s\n", command)
 	fmt.Fprint(w, "While that command waits, start etcd on an empty data directory, with the settings that it prints.\n")
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/text"
@@ -62,7 +63,9 @@ func dirsWith(dir string, patterns ...string) (parents []string) {
 // leftBehindError says that the data directory dir contains inner. flag is the flag with which etcd would use inner.
 func leftBehindError(c *cmdline.Call, dir, inner, what, flag string) error {
 	aside := filepath.Join(dir, "member."+filepath.Base(inner))
+	withFlag := advice.Commandf("%s --%s %s", option.RetypeWithout(c, flag), flag, text.Quote(inner))
+	afterMove := advice.Commandf("mv %s %s && %s", text.Quote(inner), text.Quote(aside), option.RetypeWithout(c))
+
 	return fail.WithHint(fail.Unsafef("--set-aside would leave %s in place: %s", what, inner),
-		"if that is the --%s of etcd:\n  %s --%s %s\nif it is only an old copy:\n  mv %s %s && %s",
-		flag, option.RetypeWithout(c, flag), flag, text.Quote(inner), text.Quote(inner), text.Quote(aside), option.RetypeWithout(c))
+		"if that is the --%s of etcd:\n  %s\nif it is only an old copy:\n  %s", flag, withFlag, afterMove)
 }

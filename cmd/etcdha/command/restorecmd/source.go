@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -73,8 +74,10 @@ func withoutKey(err error) error {
 	}
 	return fail.ReplaceHint(err, "%s\n%s\n%s", fail.Hint(err),
 		"pass the private key with --identity FILE; etcdha init saves the recovery key as etcdha-recovery-key.txt",
-		"if the key is lost, try another source: a running member (etcdha snapshot save --emergency FILE), "+
-			"data directories (etcdha restore salvage DIR... --out FILE), or an unencrypted store (etcdha snapshot list --store URL)")
+		advice.Hintf("if the key is lost, try another source: a running member (%s), data directories (%s), or an unencrypted store (%s)",
+			advice.Command("etcdha snapshot save --emergency FILE"),
+			advice.Command("etcdha restore salvage DIR... --out FILE"),
+			advice.Command("etcdha snapshot list --store URL")))
 }
 
 // withHostSetAside adds a hint to err if the restore failed because dataDir already holds a member's data. The hint suggests
@@ -90,13 +93,14 @@ func withHostSetAside(err error, dataDir string) error {
 		return err
 	}
 
-	hint := "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"
+	hint := advice.Prose("if etcd still works with the existing data, keep that data: a restore can lose recent writes")
 	// etcd is running. Suggest a quorum check first, because "etcdha host set-aside" stops etcd without one.
 	if datadir.InUse(datadir.In(dataDir).DB) {
-		name := text.Quote(cmp.Or(own.Value("name"), "NAME"))
-		hint += "to check whether stopping this member would break quorum: etcdha member what-if --lose " + name + "\n"
+		whatIf := advice.Command("etcdha member what-if --lose " + text.Quote(cmp.Or(own.Value("name"), "NAME")))
+		hint = advice.Hintf("%s\nto check whether stopping this member would break quorum: %s", hint, whatIf)
 	}
-	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and move its data out of the way: etcdha host set-aside", hint)
+	return fail.ReplaceHint(err, "%s\nto restore anyway, first stop etcd and move its data out of the way: %s",
+		hint, advice.Command("etcdha host set-aside"))
 }
 
 // hasRealDB reports whether a data directory has a db that contains data. A db can exist and still be empty: Kubespray runs
@@ -133,8 +137,8 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	if strings.Contains(o.member.InitialCluster, ",") {
 		return fail.WithHint(fail.Usagef("all members of a new cluster must be restored from the same snapshot. "+
 			"If you ran %s on each host, each run would create a different snapshot", c.Name),
-			"create the snapshot once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore from it",
-			quoteAll(c.Args))
+			"create the snapshot once: %s; then copy FILE to each host, and restore from it",
+			advice.Commandf("etcdha restore salvage%s --out FILE", quoteAll(c.Args)))
 	}
 	return nil
 }

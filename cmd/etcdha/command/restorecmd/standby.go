@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -68,8 +69,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		return source.FromStandby(standby, cmdline.Now), nil
 	case hasStore:
 		src, err := o.moment.OpenOnly(ctx, c, &o.source)
-		return src, withHintLine(err, "to restore the standby at "+describeStandby(standby)+
-			": use \"now\", add --config /dev/null, and omit --store and ETCDHA_STORE")
+		return src, withHintLine(err, advice.Hintf(
+			`to restore the standby at %s: use "now", add --config /dev/null, and omit --store and ETCDHA_STORE`, describeStandby(standby)))
 	default:
 		return nil, fail.WithHint(fail.Usagef("no store was given, so only the standby db can be restored. That db contains the data as of %s",
 			describeStandby(standby)),
@@ -152,12 +153,12 @@ func (o *restoreOptions) withoutStore(c *cmdline.Call, standby *replay.Standby, 
 }
 
 // standbyLine returns the part of a hint with the command line that restores the standby db, even without the store.
-func (o *restoreOptions) standbyLine(c *cmdline.Call, standby *replay.Standby) string {
+func (o *restoreOptions) standbyLine(c *cmdline.Call, standby *replay.Standby) advice.Hint {
 	until := standby.Time
 	if standby.Complete.After(until) { // an idle cluster
 		until = standby.Complete
 	}
-	return fmt.Sprintf("to restore the standby at revision %d, which is %s, without the store:\n  %s",
+	return advice.Hintf("to restore the standby at revision %d, which is %s, without the store:\n  %s",
 		standby.Revision, option.Age(until), o.source.CommandWith(c, source.Now, standby.Revision))
 }
 
@@ -167,8 +168,8 @@ func describeStandby(standby *replay.Standby) string {
 }
 
 // withHintLine appends a line to the hint of err. It returns nil for a nil error.
-func withHintLine(err error, line string) error {
-	return fail.ReplaceHint(err, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+line))
+func withHintLine(err error, line advice.Hint) error {
+	return fail.ReplaceHint(err, "%s", advice.Lines(fail.Hint(err), line))
 }
 
 // fits reports whether the standby db matches the cluster and the point in time that the user has asked for.

@@ -157,12 +157,13 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 
 		peerURLs := members[name].StringSlice()
 		paths := pathsElsewhere(c, etcdflags.BetweenMembers(o.member.Name, o.member.PeerURLs, name, peerURLs))
-		console.Printf(w, "\n  etcdha restore %s%s%s\n", repeated, paths, memberLine(name, peerURLs, o.member.InitialCluster))
+		line := advice.Commandf("etcdha restore %s%s%s", repeated, paths, memberLine(name, peerURLs, o.member.InitialCluster))
+		console.Printf(w, "\n  %s\n", line)
 	}
 
 	fmt.Fprint(w, "\nIn each line, --data-dir must be the directory that etcd uses on that host.")
-	fmt.Fprint(w, "\nIf a host has lost its disk and you skip the restore on that host, keep its etcd stopped.\n"+
-		"Once the other members are up, replace that host's member; "+advice.AskStatus+"\n")
+	console.Printf(w, "\nIf a host has lost its disk and you skip the restore on that host, keep its etcd stopped.\n"+
+		"Once the other members are up, replace that host's member; %s\n", advice.AskStatus)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
@@ -155,8 +156,9 @@ func (o *withoutOptions) print(w io.Writer, dataDir string) {
 	for _, id := range o.found {
 		console.Printf(w, "             %s%s\n", id, inNamespace(id))
 	}
-	fmt.Fprintf(w, "             To put them back once the cluster is running:\n"+
-		"             cd %s && find . -type f -exec sh -c 'etcdctl put \"${1#.}\" < \"$1\"' - {} \\;\n", text.Quote(dir))
+
+	putBack := advice.Commandf(`cd %s && find . -type f -exec sh -c 'etcdctl put "${1#.}" < "$1"' - {} \;`, text.Quote(dir))
+	console.Printf(w, "             To put them back once the cluster is running:\n             %s\n", putBack)
 }
 
 func inNamespace(id objects.ID) string {

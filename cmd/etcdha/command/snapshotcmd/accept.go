@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -67,8 +68,8 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" no longer skips these backups as suspicious\n",
 			accepted[0], english.Plural(n-1, "later backup", ""))
 	}
-	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s",
-		accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha restore rehearse %s%s%s",
+		accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b)))
 	return nil
 }
 
@@ -91,8 +92,9 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
 			// The suggested commands use --cluster NAME even if the user typed --cluster NAME/LINEAGE. The other cluster has
 			// taken over that lineage, so with NAME/LINEAGE, "latest" would select the other cluster's backup.
-			return fail.WithHint(err, "if this cluster lacks data, see docs/recover.md. Otherwise save as usual, and accept that backup:\n"+
-				"etcdha snapshot save --cluster %s\netcdha snapshot accept latest --cluster %[1]s", stored.catalog.Cluster)
+			return fail.WithHint(err, "if this cluster lacks data, see docs/recover.md. Otherwise save as usual, and accept that backup:\n%s\n%s",
+				advice.Command("etcdha snapshot save --cluster "+stored.catalog.Cluster),
+				advice.Command("etcdha snapshot accept latest --cluster "+stored.catalog.Cluster))
 		}
 	}
 
@@ -138,7 +140,7 @@ func printSuspicious(w io.Writer, b, lastTrusted *snapshot.Backup, flags string)
 	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. ", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
 	if !b.HasLostKubernetes(lastTrusted) {
 		console.Printf(w, "If this change is expected, accept the backup:\n")
-		console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
+		console.PrintNext(w, acceptLine(b, flags))
 		return
 	}
 
@@ -147,17 +149,25 @@ func printSuspicious(w io.Writer, b, lastTrusted *snapshot.Backup, flags string)
 		what = "was bootstrapped again, or was reverted"
 	}
 	console.Printf(w, "The cluster %s. Only if that was intended, run:\n", what)
-	console.Printf(w, "  etcdha snapshot accept %s%s\n", b.ID, flags)
-	console.PrintNext(w, "etcdha recover --dry-run%s", flags)
+	console.Printf(w, "  %s\n", acceptLine(b, flags))
+	console.PrintNext(w, dryRecoveryLine(flags))
 }
 
 // warnOfSuspicious logs a warning that a backup is suspicious. Log warnings are shown even with --quiet, which hides the
 // output of printSuspicious.
 func warnOfSuspicious(c *cmdline.Call, stored snapshot.Stored, flags string) {
 	b := stored.Backup
-	hint := "if this is expected: etcdha snapshot accept " + b.ID + flags
+	hint := advice.Hintf("if this is expected: %s", acceptLine(b, flags))
 	if b.HasLostKubernetes(stored.Trusted) {
-		hint = "to see what the cluster has lost: etcdha recover --dry-run" + flags + ". Only " + hint
+		hint = advice.Hintf("to see what the cluster has lost: %s. Only %s", dryRecoveryLine(flags), hint)
 	}
 	c.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+b.Suspicious, "hint", hint)
+}
+
+func acceptLine(b *snapshot.Backup, flags string) advice.Command {
+	return advice.Commandf("etcdha snapshot accept %s%s", b.ID, flags)
+}
+
+func dryRecoveryLine(flags string) advice.Command {
+	return advice.Command("etcdha recover --dry-run" + flags)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -38,8 +39,11 @@ func captureCommand() *cli.Command {
 		UsageText: `etcdha snapshot capture --store /var/backups/etcd
 etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.txt`,
 		Description: `The capture resumes where the store's change log ends. If it cannot resume, it takes a new
-backup first. It retries if the cluster or the store fails. To restore the newest captured
-state, run "etcdha restore now". For an earlier state, use --at or --rev.`,
+backup first. It retries if the cluster or the store fails.
+
+To restore the newest captured state, run this. For an earlier state, use --at or --rev.
+
+  etcdha restore now`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.DurationFlag{
@@ -106,7 +110,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	}
 
 	console.Printf(c.Stdout, "Captured up to revision %d in %s\n", status.Revision, s.Catalogs[0].Store)
-	console.PrintNext(c.Stdout, "etcdha snapshot verify now%s", o.store.Repeat(c))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot verify now%s", o.store.Repeat(c)))
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -19,6 +20,8 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
+
+const getNow advice.Command = "etcdha snapshot get now FILE"
 
 // copyOptions are the flags of snapshot copy.
 type copyOptions struct {
@@ -79,7 +82,7 @@ func (o *copyOptions) keyFlags() []cli.Flag {
 func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if o.all == (len(c.Args) == 1) || len(c.Typed["to"]) != 1 {
 		return fail.WithHint(fail.Usagef("snapshot copy requires --to URL and either one backup ID or --all"),
-			"etcdha snapshot copy latest --to s3://bucket/prefix")
+			"%s", advice.Command("etcdha snapshot copy latest --to s3://bucket/prefix"))
 	}
 
 	copying, err := o.encryption(c)
@@ -118,7 +121,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return err
 	}
 
-	console.PrintNext(c.Stdout, "etcdha snapshot list%s", o.source.Store.RepeatFor(c, o.to))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot list%s", o.source.Store.RepeatFor(c, o.to)))
 	return nil
 }
 
@@ -165,8 +168,8 @@ func (o *copyOptions) warnOfChanges(ctx context.Context, c *cmdline.Call) {
 	}
 	if slices.ContainsFunc(o.source.Stores.Open, hasChanges) {
 		c.Log.Warn("copying backups only: the change log (the writes saved by snapshot capture) is not copied",
-			"hint", "to have a change log in both stores, run etcdha snapshot capture for each store. "+
-				"To save the newest state to a file, run: etcdha snapshot get now FILE")
+			"hint", advice.Hintf("to have a change log in both stores, run %s for each store. To save the newest state to a file, run: %s",
+				advice.Command("etcdha snapshot capture"), getNow))
 	}
 }
 
@@ -191,7 +194,7 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 		if c.Args[0] == source.Now {
 			return nil,
 				nil, fail.WithHint(fail.Usagef("cannot copy \"now\": it is a point in time, not a backup"),
-					"to save the newest state to a file: etcdha snapshot get now FILE")
+					"to save the newest state to a file: %s", getNow)
 		}
 		choice, err := o.source.Choose(ctx, c, source.Query{Ref: c.Args[0]})
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -35,7 +36,8 @@ This needs a change log that has every change since that older backup.`,
 
 func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error {
 	if len(c.Args) != 1 || c.Args[0] == "" {
-		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "to remove backups by age, use etcdha snapshot prune")
+		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "to remove backups by age, use %s",
+			advice.Command("etcdha snapshot prune"))
 	}
 
 	url, err := o.source.Store.KeepOne(c)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -55,7 +56,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	}
 	if len(c.Args) != want {
 		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"),
-			"etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
+			"%s, or %s", advice.Command("etcdha snapshot diff FILE|ID FILE|ID"), advice.Command("etcdha snapshot diff FILE|ID --now"))
 	}
 
 	d := kubernetes.DiffOptions{All: o.all}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -140,9 +141,10 @@ func (o *extractOptions) print(ctx context.Context, c *cmdline.Call, db dbfile.R
 		return err
 	})
 	if partial, ok := errors.AsType[*kubernetes.PartialError](err); ok {
+		line := option.RetypeWithout(c, "at", "before")
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-			"to print the objects from before the deletion:\n  %s --before %d\nto print only the remaining objects:\n  %[1]s --rev %[3]d",
-			option.RetypeWithout(c, "at", "before"), partial.Began, e.Revision)
+			"to print the objects from before the deletion:\n  %s\nto print only the remaining objects:\n  %s",
+			advice.Commandf("%s --before %d", line, partial.Began), advice.Commandf("%s --rev %d", line, e.Revision))
 	}
 	if err != nil {
 		return err
@@ -209,5 +211,6 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 			revision, r.Deletion),
 			"to print the object as it was before its deletion, add --before %d", r.Deletion)
 	}
-	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")
+	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: %s",
+		advice.Command("etcdha snapshot list"))
 }

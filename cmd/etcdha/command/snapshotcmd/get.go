@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -82,15 +83,15 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("the output file %s already exists (a single argument is treated as the output file)",
 				c.Args[0]),
-				"to use this file as the source, keep your flags and add an output file: etcdha snapshot get %s NEW-FILE\n"+
-					"to replace the file, remove it first",
-				text.Quote(c.Args[0]))
+				"to use this file as the source, keep your flags and add an output file: %s\nto replace the file, remove it first",
+				advice.Commandf("etcdha snapshot get %s NEW-FILE", text.Quote(c.Args[0])))
 		}
 		return getMoment(ctx, c, o, "", c.Args[0])
 	}
 
 	if len(c.Args) != 2 {
-		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"), "etcdha snapshot get latest snapshot.db")
+		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"),
+			"%s", advice.Command("etcdha snapshot get latest snapshot.db"))
 	}
 	id := c.Args[0]
 	file := c.Args[1]
@@ -120,7 +121,7 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	}
 
 	console.Printf(c.Stdout, "%s written to %s, and its checksum verified\n", b.ID, file)
-	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot verify %s", text.Quote(file)))
 	return nil
 }
 
@@ -213,6 +214,6 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 		console.Printf(c.Stdout, "bumped to revision %d; all earlier revisions are marked as compacted\n",
 			report.CurrentRevision()+int64(bump))
 	}
-	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot verify %s", text.Quote(file)))
 	return nil
 }

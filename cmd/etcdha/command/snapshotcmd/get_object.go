@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/text"
@@ -46,6 +47,6 @@ func getObject(ctx context.Context, c *cmdline.Call, o *getOptions, arg, file st
 	}
 
 	console.Printf(c.Stdout, "%s copied to %s as it is, neither unpacked nor verified\n", object.Name, file)
-	console.PrintNext(c.Stdout, "etcdha snapshot verify %s%s", text.Quote(file), c.Repeat("identity"))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot verify %s%s", text.Quote(file), c.Repeat("identity")))
 	return nil
 }

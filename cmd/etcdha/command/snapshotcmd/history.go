@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -39,7 +40,8 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 	if periods[len(periods)-1].Suspicious {
 		console.Printf(c.Stdout,
 			"\nThe newest lineage (history of the cluster) is marked suspicious, because its backups may be missing data.\n"+
-				"A restore to \"now\" therefore selects the previous lineage. If the data is correct, run: etcdha snapshot accept ID\n")
+				"A restore to \"now\" therefore selects the previous lineage. If the data is correct, run: %s\n",
+			advice.Command("etcdha snapshot accept ID"))
 	}
 
 	flags := o.store.Repeat(c) + o.store.MissingIdentity(all.sound...)
@@ -55,7 +57,7 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 		}
 	}
 
-	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", printLoss(ctx, c.Stdout, stores), flags)
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha restore rehearse %s%s", printLoss(ctx, c.Stdout, stores), flags))
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -69,7 +70,7 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	}
 
 	fmt.Fprintf(c.Stdout, "%s is on hold%s: prune will not remove it until you release the hold\n", copies[0].ID, o.where(copies))
-	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", copies[0].ID, o.source.Store.Repeat(c))
+	console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot release %s%s", copies[0].ID, o.source.Store.Repeat(c)))
 	return nil
 }
 
@@ -163,7 +164,7 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 	}
 	if o.source.Store.Deleted {
 		return nil, nil, fail.WithHint(fail.Usagef("%s does not apply to deleted backups", c.Name),
-			"to keep a deleted backup, copy it to another store with etcdha snapshot copy --deleted")
+			"to keep a deleted backup, copy it to another store with %s", advice.Command("etcdha snapshot copy --deleted"))
 	}
 
 	option.ShowHidden(c, catalog)(ctx)
@@ -175,7 +176,7 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 	if h := hidden.Lookup(catalog.Store, b.ID); h != nil {
 		return nil, nil, fail.WithHint(fail.Unsafef(
 			"%s does not apply to backup %s, which exists only as an old object version in the store (%s)", c.Name, b.ID, h),
-			"to keep the backup, copy it to another store with etcdha snapshot copy")
+			"to keep the backup, copy it to another store with %s", advice.Command("etcdha snapshot copy"))
 	}
 	return catalog, b, nil
 }

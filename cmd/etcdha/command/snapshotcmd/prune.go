@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -87,7 +88,8 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	}
 	if len(plan.Decisions) > 0 && !c.IsSet("cluster") {
 		if other := source.FindOtherName(ctx, c.Log, catalog, plan.Decisions[0].Backup); other != nil {
-			source.WarnOfOtherName(c.Log, other, "to prune them: "+o.retype(c))
+			line := advice.Commandf("%s %s", o.retype(c), other.Flag())
+			source.WarnOfOtherName(c.Log, other, advice.Hintf("to prune them: %s", line))
 		}
 	}
 
@@ -107,28 +109,28 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		return errors.Join(err, jsonErr)
 	}
 	if !o.apply && (len(plan.Remove())+len(plan.Leftovers) > 0 || plan.Changes != nil) {
-		console.PrintNext(c.Stdout, "%s --apply", o.retype(c))
+		console.PrintNext(c.Stdout, advice.Commandf("%s --apply", o.retype(c)))
 	}
 	return err
 }
 
 // retype returns a command line, without --apply, that makes the same plan.
-func (o *pruneOptions) retype(c *cmdline.Call) string {
+func (o *pruneOptions) retype(c *cmdline.Call) advice.Command {
 	line := o.typedLine(c)
 	for _, rule := range o.omitted {
-		line += " --" + rule.flag + " " + rule.off
+		line = advice.Commandf("%s --%s %s", line, rule.flag, rule.off)
 	}
 	return line
 }
 
 // typedLine returns the command line without --apply.
-func (o *pruneOptions) typedLine(c *cmdline.Call) string {
+func (o *pruneOptions) typedLine(c *cmdline.Call) advice.Command {
 	var keep []string
 	for _, f := range o.keep.Flags() {
 		keep = append(keep, f.Names()[0])
 	}
 	connection := strings.TrimPrefix(option.RepeatConnection(c), c.Repeat("config")) // Store.Repeat already includes --config
-	return "etcdha snapshot prune" + c.Repeat(keep...) + o.source.Store.Repeat(c) + connection
+	return advice.Command("etcdha snapshot prune" + c.Repeat(keep...) + o.source.Store.Repeat(c) + connection)
 }
 
 // plan computes the prune plan. If the flags or the configuration name a live cluster, it consults that cluster.
@@ -177,9 +179,9 @@ func (o *pruneOptions) printExpiry(c *cmdline.Call, catalog *snapshot.Catalog, p
 	}
 	if len(plan.Decisions) > 0 && plan.Decisions[0].Backup.Trusted() {
 		newest := plan.Decisions[0].Backup
-		console.Printf(c.Stdout, "\nOther lineages stay forever. If no cluster needs them, this lets them expire a week after their end:\n"+
-			"  etcdha snapshot verify %s%s%s && %s --keep-lineages 1w --apply\n",
-			newest.ID, o.source.Store.Repeat(c), o.source.Store.MissingIdentity(newest), o.retype(c))
+		console.Printf(c.Stdout, "\nOther lineages stay forever. If no cluster needs them, this lets them expire a week after their end:\n")
+		console.Printf(c.Stdout, "  %s\n", advice.Commandf("etcdha snapshot verify %s%s%s && %s --keep-lineages 1w --apply",
+			newest.ID, o.source.Store.Repeat(c), o.source.Store.MissingIdentity(newest), o.retype(c)))
 	}
 }
 

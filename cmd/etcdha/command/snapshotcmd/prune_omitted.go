@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -69,7 +70,8 @@ func (o *pruneOptions) checkOmittedRules(ctx context.Context, c *cmdline.Call, c
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("these flags would delete backups or changes that the other configured rules keep"),
-		"to keep them: %s%s --apply\nto delete them: %s --apply", o.typedLine(c), flags, o.retype(c))
+		"to keep them: %s\nto delete them: %s",
+		advice.Commandf("%s%s --apply", o.typedLine(c), flags), advice.Commandf("%s --apply", o.retype(c)))
 }
 
 // changesEnd returns the time up to which a plan removes the change log. It is zero if the plan keeps the whole log.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
@@ -41,7 +42,7 @@ func (o *saveOptions) formatFlag() cli.Flag {
 			return nil
 		}
 
-		hint := "use -w json or -w yaml; to write a file: etcdha snapshot save " + text.Quote(form)
+		hint := advice.Hintf("use -w json or -w yaml; to write a file: %s", advice.Command("etcdha snapshot save "+text.Quote(form)))
 		if len(cmdline.Given(c, "o"))+len(cmdline.Given(c, "output")) > 0 {
 			return fail.WithHint(fail.Usagef("unknown output format %q", form), "%s", hint)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
@@ -289,7 +290,7 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 	first := slices.IndexFunc(saved.Stores, func(stored snapshot.Stored) bool { return stored.Err == nil })
 	if first < 0 {
 		if s.File != "" {
-			console.PrintNext(w, "etcdha restore rehearse %s", text.Quote(s.File))
+			console.PrintNext(w, advice.Commandf("etcdha restore rehearse %s", text.Quote(s.File)))
 		}
 		return
 	}
@@ -306,5 +307,6 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 	}
 
 	b := saved.Stores[first].Backup
-	console.PrintNext(w, "etcdha restore rehearse %s%s%s", b.ID, o.store.RepeatFor(c, urls[first]), o.store.MissingIdentity(b))
+	flags := o.store.RepeatFor(c, urls[first]) + o.store.MissingIdentity(b)
+	console.PrintNext(w, advice.Commandf("etcdha restore rehearse %s%s", b.ID, flags))
 }

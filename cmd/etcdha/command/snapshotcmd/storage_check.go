@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -85,7 +86,7 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 		return fmt.Errorf("check store: %w", err)
 	}
 	if o.format.ForPeople() {
-		console.PrintNext(c.Stdout, "etcdha snapshot save%s", o.store.RepeatForSave(c, url))
+		console.PrintNext(c.Stdout, advice.Commandf("etcdha snapshot save%s", o.store.RepeatForSave(c, url)))
 	}
 	return nil
 }
@@ -99,5 +100,5 @@ func (o *storageCheckOptions) url(c *cmdline.Call) (string, error) {
 		return o.store.KeepOne(c)
 	}
 	err := fail.Usagef("storage check takes one store")
-	return "", fail.WithHint(err, "etcdha storage check s3://bucket/prefix")
+	return "", fail.WithHint(err, "%s", advice.Command("etcdha storage check s3://bucket/prefix"))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
@@ -109,7 +110,8 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 	if in.Report == nil {
 		console.PrintThen(c.Stdout, "Only the stored bytes were verified. To verify the rest:", option.Retype(c, src.Name)+" --identity FILE")
 	} else {
-		console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", text.Quote(src.Name), o.moment.Repeat(c, src)+o.source.Store.Repeat(c))
+		flags := o.moment.Repeat(c, src) + o.source.Store.Repeat(c)
+		console.PrintNext(c.Stdout, advice.Commandf("etcdha restore rehearse %s%s", text.Quote(src.Name), flags))
 	}
 	return nil
 }
@@ -171,7 +173,8 @@ func checkSameCluster(ctx context.Context, src *source.Source, cluster *snapshot
 	same, err := src.Catalog.SameLife(ctx, src.Backup, cluster.Newest().Status)
 	if err == nil && !same {
 		return fail.WithHint(fail.Usagef("the live cluster has the same id, but was restored or recreated after the backup"),
-			"compare the cluster with a backup taken after it was restored or recreated; to list the backups: etcdha snapshot list")
+			"compare the cluster with a backup taken after it was restored or recreated; to list the backups: %s",
+			advice.Command("etcdha snapshot list"))
 	}
 	return err
 }

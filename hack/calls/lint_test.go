@@ -87,6 +87,24 @@ func TestTestsAndOtherPlatformsAreChecked(t *testing.T) {
 	}
 }
 
+func TestOnlyTestsMayFormatAHintAsAString(t *testing.T) {
+	const body = `package a; import ("fmt"; "example.com/m/internal/advice")
+var _ = fmt.Sprintf("%s", advice.Command("etcdha status"))
+var _ = fmt.Errorf("%v", advice.Hint{})
+var _ = fmt.Sprintf("%s", advice.Hint{}.Text)`
+	findings := fmt.Sprint(lint(newModule(t, map[string]string{
+		"a.go":                      body,
+		"a_test.go":                 body,
+		"internal/advice/advice.go": "package advice; type Command string; type Hint struct{ Text string }",
+	})))
+
+	for place, want := range map[string]bool{"a.go:2:": true, "a.go:3:": true, "a.go:4:": false, "a_test.go": false} {
+		if got := strings.Contains(findings, place); got != want {
+			t.Errorf("%s: reported is %v, want %v:\n%s", place, got, want, findings)
+		}
+	}
+}
+
 func TestCodeThatDoesNotCompileDoesNotPass(t *testing.T) {
 	if err := lint(newModule(t, map[string]string{"a.go": "package a; var _ = undefined"})); err == nil {
 		t.Error("got no error")

@@ -37,10 +37,26 @@ func lint(module string) error {
 		for _, name := range slices.Sorted(maps.Keys(packages)) {
 			info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object)}
 			_, _ = config.Check(filepath.ToSlash(dir), positions, packages[name], info) // list has reported real errors
-			for _, call := range eagerCalls(info, packages[name]) {
-				findings = append(findings, fmt.Errorf("%s: cmp.Or calls %s even after an error: use if err != nil, or assign the result first",
-					positions.Position(call.Pos()), types.ExprString(call.Fun)))
-			}
+			findings = append(findings, lintPackage(positions, info, packages[name]))
+		}
+	}
+	return errors.Join(findings...)
+}
+
+func lintPackage(positions *token.FileSet, info *types.Info, files []*ast.File) error {
+	var findings []error
+	for _, call := range eagerCalls(info, files) {
+		findings = append(findings, fmt.Errorf("%s: cmp.Or calls %s even after an error: use if err != nil, or assign the result first",
+			positions.Position(call.Pos()), types.ExprString(call.Fun)))
+	}
+
+	for _, file := range files {
+		if strings.HasSuffix(positions.Position(file.Pos()).Filename, "_test.go") {
+			continue
+		}
+		for _, hint := range flattenedHints(info, file) {
+			findings = append(findings, fmt.Errorf("%s: %s loses its commands: use advice.Hintf",
+				positions.Position(hint.Pos()), types.ExprString(hint)))
 		}
 	}
 	return errors.Join(findings...)
