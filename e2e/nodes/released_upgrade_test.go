@@ -17,6 +17,9 @@ const (
 	// installedProgram is where the archive and init --hosts put etcdha.
 	installedProgram = "/usr/local/bin/etcdha"
 
+	// installReleasedAgent keeps the default of --settle. With a few seconds, an agent can act between two joins of a recovery.
+	installReleasedAgent = "etcdha apiserver install --render systemd --interval 2s --wait 5m"
+
 	commandsBeforeService = "systemctl show etcdha --value -p ExecStartPre"
 )
 
@@ -52,7 +55,10 @@ func TestFromTheLastRelease(t *testing.T) {
 
 	cp1.must("kubectl create configmap after; etcdha snapshot save")
 	loseData(members...)
-	cp1.prints("etcdha recover --yes"+anyLoss, 0, "No host has the cluster's data")
+	recovered := cp1.run("etcdha recover --yes" + anyLoss)
+	c.logf("%s", cp1.must("journalctl -u etcdha-follow -o cat"))
+	expect.NoError(t, recovered.err())
+	expect.Contains(t, recovered.stdout, "No host has the cluster's data")
 	c.hasVoters(members...)
 	for _, n := range []*node{cp1, cp2} {
 		n.serves(members...)
@@ -74,7 +80,7 @@ func (c *cluster) installRelease(program string, first, second *node) {
 	first.must("rm " + recoveryKey + "; etcdha init --hosts " + second.name)
 
 	for _, n := range []*node{first, second} {
-		n.must(installAgent + "systemd >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
+		n.must(installReleasedAgent + " >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
 		n.eventually(agentReadiness)
 		n.prints(commandsBeforeService, 0, "/bin/sh", "chown")
 	}
