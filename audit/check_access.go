@@ -255,7 +255,7 @@ func judgeServerCertificates(o *observation, r *Result) {
 			continue
 		}
 		judgeExpiry(o, r, s.host(), s.cert, "the certificate of the apiserver at "+s.label(),
-			advice.Prose("kubeadm certs renew apiserver, then restart kube-apiserver"))
+			advice.Hintf("%s, then restart kube-apiserver", advice.Command("kubeadm certs renew apiserver")))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/status"
 	"github.com/etcdha/etcdha/status/jobname"
 	"github.com/etcdha/etcdha/status/observed"
@@ -310,7 +311,8 @@ func judgeWriter(o *observation, r *Result) {
 	for _, s := range stores {
 		if !s.directory && s.pruner == "" { // it is unknown whether this store allows deletion
 			r.needs("the permissions of the backup credentials: "+
-				"run %s with those credentials to see whether they can delete backups", advice.Commandf("etcdha storage check '%s'", s.URL))
+				"run %s with those credentials to see whether they can delete backups",
+				advice.Command("etcdha storage check "+text.Quote(s.URL)))
 			return
 		}
 	}

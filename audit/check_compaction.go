@@ -2,7 +2,6 @@ package audit
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -32,9 +31,7 @@ func judgeCompaction(o *observation, r *Result) {
 
 	// No sign of compaction was found. The check fails only if the settings of all apiservers and members were read.
 	if need, isUnseen := o.missing[kubernetes]; isUnseen {
-		hint := o.neverCompacted()
-		hint.Text = strings.ReplaceAll(hint.Text, "\n", "; ")
-		r.needs("%s%s", need, hint)
+		r.needs("%s%s", need, o.neverCompacted().OneLine())
 	}
 	o.instancesOf(r, apiserverName)
 	o.etcdProcesses(r)

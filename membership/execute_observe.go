@@ -78,7 +78,7 @@ func (r *run) pin(o *Observation) error {
 			if slices.Contains(r.Endpoints, f.Endpoint) {
 				return fail.WithHint(fail.Usagef("the endpoints belong to two clusters: %s is in cluster %x, and others are in cluster %x", f.Endpoint,
 					f.ClusterID, o.ClusterID),
-					"pass the endpoints of only one cluster. %s shows which endpoints belong together", memberStatus)
+					"pass the endpoints of only one cluster. %s shows which endpoints belong together", advice.MemberStatus)
 			}
 		}
 	}

@@ -12,8 +12,6 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-const memberStatus advice.Command = "etcdha member status"
-
 // Severity is the severity of a finding.
 type Severity string
 
@@ -84,7 +82,7 @@ func findQuorum(o *Observation) []Finding {
 		return []Finding{{Severity: Critical, Code: finding.QuorumLost,
 			Text: "a majority of the voters follows a leader, but the cluster does not answer in time",
 			Remedy: advice.Hintf("etcd may be busy, as with a large deletion, or its disk may be slow. Restore nothing; "+
-				"wait a minute, and look again: %s\n%s", memberStatus, o.logAdvice())}}
+				"wait a minute, and look again: %s\n%s", advice.MemberStatus, o.logAdvice())}}
 	case !o.HasQuorum:
 		return append(noLeaderYet(o), quorumLost(o)...)
 	case o.hasConflictingData():
@@ -139,7 +137,8 @@ func noLeaderYet(o *Observation) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: Critical, Code: finding.QuorumNoLeader, Text: "a majority of the voters answers, but has no leader yet",
-		Remedy: advice.Hintf("%s\nafter a partition, wait a moment for the election, and look again: %s", installer.CheckPeers, memberStatus)}}
+		Remedy: advice.Hintf("%s\nafter a partition, wait a moment for the election, and look again: %s",
+			installer.CheckPeers, advice.MemberStatus)}}
 }
 
 // auditFirst is a line of advice that is shown before the advice to add a member to a single-voter cluster. Other members
@@ -179,7 +178,7 @@ func quorumLost(o *Observation) []Finding {
 		"%s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
 
 	f.Remedy = advice.Lines(
-		advice.Hintf("1. back up the surviving members, newest first: %s", emergencySave(left[0].Endpoint)),
+		advice.Hintf("1. back up the surviving members, newest first: %s", advice.EmergencySave(left[0].Endpoint)),
 		advice.Hintf("2. %s", installer.QuorumHint(o.commands.Recover())),
 		advice.Prose("docs/restore.md explains how to restore without ssh"),
 	)
@@ -190,11 +189,6 @@ func quorumLost(o *Observation) []Finding {
 	return []Finding{f}
 }
 
-// emergencySave returns the command that saves the data of one member, even without quorum.
-func emergencySave(endpoint string) advice.Command {
-	return advice.Command("etcdha snapshot save FILE --emergency --endpoints=" + endpoint)
-}
-
 // findLists returns a finding for each member whose own member list differs from the cluster's.
 func findLists(o *Observation) []Finding {
 	own := &List{Members: make([]Listed, 0, len(o.Members))}
@@ -203,10 +197,10 @@ func findLists(o *Observation) []Finding {
 	}
 
 	severity := Warning
-	remedy := advice.Hintf("if a member is only lagging, it will receive the current list. Check again: %s", memberStatus)
+	remedy := advice.Hintf("if a member is only lagging, it will receive the current list. Check again: %s", advice.MemberStatus)
 	if !o.HasQuorum {
 		severity = Critical
-		remedy = advice.Hintf("do not add or remove members. First back up each surviving member: %s", emergencySave(advice.AnyURL))
+		remedy = advice.Hintf("do not add or remove members. First back up each surviving member: %s", advice.EmergencySave(advice.AnyURL))
 	}
 
 	var found []Finding

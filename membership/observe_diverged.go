@@ -149,7 +149,7 @@ func hasWrites(m *Member) bool { return m.Status != nil && m.Status.Revision > 1
 // saveCommands returns one line for each member, with the command that saves its data.
 func saveCommands(members []*Member) (lines advice.Hint) {
 	for _, m := range members {
-		lines = advice.Lines(lines, emergencySave(m.Endpoint).Hint())
+		lines = advice.Lines(lines, advice.EmergencySave(m.Endpoint).Hint())
 	}
 	return lines
 }

@@ -234,7 +234,7 @@ func (r *restart) waitHealthy(ctx context.Context, oldPID int) error {
 
 // errNoLeader is returned when a member cannot be taken out of service because no leader answers.
 var errNoLeader = fail.WithHint(fail.Unsafef("no leader is responding, so it is not safe to take a member out of service"),
-	"see the state of each member: %s", memberStatus)
+	"see the state of each member: %s", advice.MemberStatus)
 
 // CheckRestart is [RestartOptions.Check] for a member that restarts alone, with the same settings.
 func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
@@ -251,7 +251,7 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	case o.Alarmed(Corrupt), len(o.Alarms) > 0 && !r.InTurn:
 		return "", fail.WithHint(fail.Unsafef("cannot take the cluster lock while an etcd alarm is active"), "%s", listAlarms)
 	case m == nil || !o.isHealthy(m.ID):
-		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.whyUnhealthy(m)), "%s", memberStatus)
+		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.whyUnhealthy(m)), "%s", advice.MemberStatus)
 	}
 
 	if err := o.checkOthers(m); err != nil {
@@ -282,7 +282,7 @@ func (o *Observation) checkOthers(m *Member) error {
 	for _, other := range o.State().Members {
 		if other.ID != m.ID && !other.Able() {
 			return fail.WithHint(fail.Unsafef("%s is not healthy, so it is not safe to take %s out of service", o.Label(other.ID), m.Label()),
-				"find the cause: %s", memberStatus)
+				"find the cause: %s", advice.MemberStatus)
 		}
 	}
 	return nil

@@ -50,7 +50,7 @@ type Check struct {
 	// FilesUnread is set if no decryption key was tried because the backup's host files could not be read.
 	FilesUnread bool `json:"filesUnread,omitempty"`
 
-	// Hint says what to do about a Mismatch. It may be empty, and is not stored.
+	// Hint says what to do about the result, and Detail may repeat it. It may be empty, and is not stored.
 	Hint advice.Hint `json:"-"`
 }
 

@@ -31,7 +31,7 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is active, "+
 			"so a member is trusted only if a majority of the voters have the same data as that member. etcdha could not find such a majority"),
 			"compare the members: %s\nsave the data of one member: %s",
-			advice.Command("etcdha member status --hash"), emergencySave(advice.AnyURL))
+			advice.Command("etcdha member status --hash"), advice.EmergencySave(advice.AnyURL))
 	}
 
 	return slices.DeleteFunc(members, func(m *Member) bool {

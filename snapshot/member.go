@@ -199,7 +199,7 @@ func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 	if !c.HasVoter() {
 		err := fail.Unsafef("no member to take a snapshot from: %s is a learner", c.Members[0])
 		return nil, fail.WithHint(fail.As(etcdclient.ErrLearner, err), "a learner may be far behind, so use the client URL of a voter\n"+
-			"if no voter is left, save the learner's data: %s", emergencySave(c.Members[0].Endpoint))
+			"if no voter is left, save the learner's data: %s", advice.EmergencySave(c.Members[0].Endpoint))
 	}
 
 	var committed uint64
@@ -226,7 +226,7 @@ func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 	}
 
 	return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: %s", strings.Join(refusals, "; ")),
-		"if quorum is lost, save the data of one surviving member: %s", emergencySave(advice.AnyURL))
+		"if quorum is lost, save the data of one surviving member: %s", advice.EmergencySave(advice.AnyURL))
 }
 
 const (
@@ -310,9 +310,4 @@ func (m *Member) hashKV(ctx context.Context, revision int64, timeout time.Durati
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return m.maintenance().HashKV(ctx, &pb.HashKVRequest{Revision: revision})
-}
-
-// emergencySave returns the command that saves the data of one member, even without quorum.
-func emergencySave(endpoint string) advice.Command {
-	return advice.Command("etcdha snapshot save FILE --emergency --endpoints=" + endpoint)
 }

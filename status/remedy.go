@@ -12,7 +12,7 @@ func (f *Fleet) Hint(cluster string, hint advice.Hint) advice.Hint {
 	if len(f.Clusters) < 2 && !f.Config.IsNamed {
 		return hint
 	}
-	return advice.ForCluster(hint, f.Config.File, cluster, f.Config.IsNamed)
+	return ForCluster(hint, f.Config.File, cluster, f.Config.IsNamed)
 }
 
 // Commands that several hints share.
@@ -20,7 +20,6 @@ const (
 	acceptLatest advice.Command = "etcdha snapshot accept latest"
 	checkDaemon  advice.Command = "etcdha daemon check"
 	initHost     advice.Command = "etcdha init --hosts HOST"
-	memberStatus advice.Command = "etcdha member status"
 	saveSnapshot advice.Command = "etcdha snapshot save"
 	showStatus   advice.Command = "etcdha status"
 )
@@ -30,7 +29,7 @@ func verifyBackup(id string) advice.Command { return advice.Commandf("etcdha sna
 // Hints that several reasons share.
 var (
 	daemonLogHint    = advice.Hintf("check the daemon's log (or its pod's log): %s", advice.Command("journalctl -u etcdha"))
-	memberStatusHint = advice.Hintf("to see the cause, and what to do: %s", memberStatus)
+	memberStatusHint = advice.Hintf("to see the cause, and what to do: %s", advice.MemberStatus)
 )
 
 // damageHint says how to inspect and replace a damaged backup. The damaged backup can be deleted only after a newer
@@ -122,7 +121,7 @@ func ByHand(job jobname.Name) advice.Hint {
 	case jobname.Defrag:
 		return advice.Hintf("run %s to defragment now (add your connection flags)", advice.Command("etcdha member defrag"))
 	case jobname.Health:
-		return advice.Hintf("run %s to check the members now (add your connection flags)", memberStatus)
+		return advice.Hintf("run %s to check the members now (add your connection flags)", advice.MemberStatus)
 	default:
 		return advice.Hintf("%s, with the daemon's --config, runs the job now", advice.Commandf("etcdha daemon --once %s", job))
 	}

@@ -149,9 +149,7 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 
 	stale := slices.IndexFunc(seen.Findings, func(f status.Finding) bool { return f.Code == finding.EndpointStale })
 	if stale >= 0 && cluster.OfHost { // only a warning, because this host can find the members without the stale endpoint
-		remedy := seen.Findings[stale].Remedy
-		remedy.Text = strings.ReplaceAll(remedy.Text, "\n", "; ")
-		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, remedy)
+		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, seen.Findings[stale].Remedy.OneLine())
 	} else {
 		t.add("endpoints", fmt.Sprintf("%d of %[1]d answer", len(cluster.Endpoints)), err)
 	}

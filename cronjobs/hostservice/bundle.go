@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -159,7 +160,7 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 				"new backups on the remote host would no longer be encrypted to %s, so the private key for that public key could not decrypt them",
 				recipient),
 				"%s\nif you removed that key on purpose, mark it as no longer in use. On this host, run: %s",
-				reverseJoinHint, advice.Commandf("echo '%s' >>%s/%s", recipient, dir, retiredName))
+				reverseJoinHint, advice.Commandf("echo %s >>%s/%s", text.Quote(recipient), dir, retiredName))
 		}
 	}
 

@@ -35,7 +35,7 @@ const (
 
 // AskStatus refers the user to etcdha member status. Messages use AskStatus when the layout or the members are unknown,
 // for example because the cluster does not respond yet.
-var AskStatus = Hintf("for the command, see: %s", Command("etcdha member status"))
+var AskStatus = Hintf("for the command, see: %s", MemberStatus)
 
 // CleanUp points to the steps that remove etcd and its secrets from a host that has left the cluster. Stopping the service
 // is not enough, because the secrets would stay on the host.

@@ -70,6 +70,12 @@ func (h Hint) Or(other Hint) Hint {
 	return h
 }
 
+// OneLine returns the hint with semicolons in place of its line breaks.
+func (h Hint) OneLine() Hint {
+	h.Text = strings.ReplaceAll(h.Text, "\n", "; ")
+	return h
+}
+
 // String returns the text of the hint.
 func (h Hint) String() string { return h.Text }
 

@@ -1,4 +1,4 @@
-// Package shell writes commands that a person pastes into a shell.
+// Package shell writes and edits commands that a person pastes into a shell.
 package shell
 
 import (

@@ -44,8 +44,8 @@ var (
 // stacked or external, and all hosts share that configuration. Changing the server list of a single apiserver therefore leaves
 // that setting alone.
 func topologyHint(wanted string) advice.Hint {
-	return advice.Hintf("%s  # after each kubeadm upgrade on this host, run this again. Or change kubeadm's configuration for all hosts: %s",
-		advice.Command("etcdha apiserver rewire --topology "+wanted), advice.Command("etcdha apiserver kubeadm --topology "+wanted))
+	return advice.Commandf("etcdha apiserver rewire --topology %[1]s  # after each kubeadm upgrade on this host, run this again. "+
+		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology %[1]s", wanted).Hint()
 }
 
 // loopbackHint is the hint for [ErrKubeadmLoopback].

@@ -68,10 +68,10 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	if g.member == nil {
 		return fail.WithHint(fail.Unsafef(
 			"cannot identify the etcd defined in %s. Either it is not running as a member of this cluster, or its files cannot be read",
-			g.Setup.Path), "to see which members are running, run as root: %s", memberStatus)
+			g.Setup.Path), "to see which members are running, run as root: %s", advice.MemberStatus)
 	}
 	if health := o.Health(g.member); health != membership.Healthy {
-		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "%s", memberStatus)
+		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "%s", advice.MemberStatus)
 	}
 
 	if err := g.planChanges(ctx, report); err != nil || !g.Restarts() {
@@ -230,7 +230,7 @@ func (g *Guard) restart(ctx context.Context, control *Control, options membershi
 	err := membership.Restart(ctx, options)
 	switch {
 	case ctx.Err() != nil:
-		g.Advise(advice.Hintf("check whether etcd on %s has become healthy with its new manifest: %s", g.member.Label(), memberStatus))
+		g.Advise(advice.Hintf("check whether etcd on %s has become healthy with its new manifest: %s", g.member.Label(), advice.MemberStatus))
 	case errors.Is(err, membership.ErrTakenBack):
 		return fail.WithHint(err, "to see why etcd did not start: %s", advice.Command("tail /var/log/pods/kube-system_etcd-*/etcd/*.log"))
 	case err == nil && g.stacked != nil:
@@ -251,5 +251,3 @@ func (g *Guard) write(before, after []byte) error {
 	}
 	return WriteFile(g.path, string(after))
 }
-
-const memberStatus advice.Command = "etcdha member status"

@@ -170,7 +170,7 @@ func (r *Restarts) undo(ctx context.Context, t *hostTask) error {
 	if slices.ContainsFunc(r.seen.Listed(), isUnresponsive) {
 		if now, err := provision.PlanChange.On(ctx, t.host, t.change); err != nil || now.HasProcess {
 			return fail.WithHint(fail.Unsafef("the change stays, because another member does not answer"),
-				"%s", advice.Command("etcdha member status"))
+				"%s", advice.MemberStatus)
 		}
 	}
 

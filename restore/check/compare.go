@@ -131,7 +131,7 @@ func checkAlarms(o *membership.Observation) snapshot.Check {
 	}
 
 	check.Verdict = snapshot.Mismatch
-	check.Detail = strings.Join(slices.Compact(types), ",") + ", possibly inherited from the snapshot"
-	check.Hint = advice.Hintf("for next steps, run %s", advice.Command("etcdha member status"))
+	check.Hint = advice.Hintf("for next steps, run %s", advice.MemberStatus)
+	check.Detail = strings.Join(slices.Compact(types), ",") + ", possibly inherited from the snapshot; " + check.Hint.Text
 	return check
 }

@@ -17,7 +17,7 @@ import (
 func (v *View) complete(s *source) (*Step, error) {
 	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
 		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm is blocking writes", h.Etcd.Alarm),
-			"to see how to clear the alarm: %s", advice.Command("etcdha member status"))
+			"to see how to clear the alarm: %s", advice.MemberStatus)
 	}
 	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
 		return nil, fail.WithHint(fail.Unsafef(

@@ -173,8 +173,8 @@ func setUpEtcd(on []*Host) (*Step, error) {
 func (v *View) setUpAPIServers(s *source) (*Step, error) {
 	without := v.where(func(h *Host) bool {
 		hasEtcd := h.Etcd.Name == "" || h.votes(s.state)
-		isReady := h.Kubeadm.Certificates && hasEtcd
-		return v.isNode(h) && h.APIServer.File == "" && isReady
+		canBeSetUp := h.Kubeadm.Certificates && hasEtcd
+		return v.isNode(h) && h.APIServer.File == "" && canBeSetUp
 	})
 
 	if err := v.checkTopologyIsKnown(s.state, without); err != nil {

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -36,6 +37,7 @@ type stages struct {
 	clients  []*clientv3.Client // one client for each member
 	revision int64              // the revision of the restored members
 	booted   time.Time          // when the members were started
+	hint     advice.Hint        // the advice in the detail of the running stage
 }
 
 func (s *stages) run(ctx context.Context) error {
@@ -109,6 +111,7 @@ func (s *stages) run(ctx context.Context) error {
 // was caused by the context, by this host or by the etcd command.
 func (s *stages) stage(ctx context.Context, name string, fn func() (detail string, err error)) error {
 	start := s.Now()
+	s.hint = advice.Hint{}
 	detail, err := fn()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -117,7 +120,7 @@ func (s *stages) stage(ctx context.Context, name string, fn func() (detail strin
 		err = cmp.Or(s.cluster.Killed(), err)
 	}
 
-	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail, Seconds: s.Now().Sub(start).Seconds()}
+	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail, Hint: s.hint, Seconds: s.Now().Sub(start).Seconds()}
 	switch {
 	case errors.Is(err, throwaway.ErrHost), errors.Is(err, errWrongEtcd):
 		return fmt.Errorf("%s: %w", name, err)
@@ -265,9 +268,10 @@ func (s *stages) disarmAlarms(ctx context.Context) (string, error) {
 	if _, err := s.clients[0].AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
 		return "", s.explain(0, err)
 	}
-	return fmt.Sprintf(
-		"%d inherited from the snapshot (%s), disarmed in the temporary cluster; after a real restore, run: etcdctl alarm disarm",
-		len(resp.Alarms), resp.Alarms[0].Alarm), nil
+
+	s.hint = advice.Hintf("after a real restore, run: %s", advice.Command("etcdctl alarm disarm"))
+	return fmt.Sprintf("%d inherited from the snapshot (%s), disarmed in the temporary cluster; %s",
+		len(resp.Alarms), resp.Alarms[0].Alarm, s.hint.Text), nil
 }
 
 // compareHashes compares the HashKV of every member with the snapshot.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 	"sync"
 
 	"github.com/etcdha/etcdha/storage"
@@ -61,7 +60,8 @@ func (f *Faulty) On(op Op, nth int, fault Fault) {
 
 func (f Fault) isFor(op Op) bool {
 	can := map[Op]bool{Put: f.put != nil, Open: f.open != nil, List: f.list != nil, Delete: f.remove != nil}
-	can[Any] = !slices.Contains([]bool{can[Put], can[Open], can[List], can[Delete]}, false)
+	canChange, canRead := can[Put] && can[Delete], can[Open] && can[List]
+	can[Any] = canChange && canRead
 	return can[op]
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/status"
@@ -25,9 +26,9 @@ func namesCommand(t *testing.T, problem string, hint advice.Hint) {
 		t.Errorf("%s: no command in %q", problem, hint)
 	}
 
-	selected := advice.ForCluster(hint, "etcdha.yaml", "production", false)
+	selected := status.ForCluster(hint, "etcdha.yaml", "production", false)
 	for _, command := range slices.Concat(hint.Commands, selected.Commands) {
-		command.EditCalls(func(call *advice.Call) { parses(t, problem, "etcdha "+call.Args) })
+		shell.EditCalls(command, func(call *shell.Call) { parses(t, problem, "etcdha "+call.Args) })
 	}
 }
 
@@ -42,7 +43,7 @@ func TestCommandsAcceptTheSelectionOfACluster(t *testing.T) {
 			}
 			check(line, c.Subcommands)
 
-			selected := advice.ForCluster(advice.Command(line).Hint(), "etcdha.yaml", "production", false).Text
+			selected := status.ForCluster(advice.Command(line).Hint(), "etcdha.yaml", "production", false).Text
 			for _, flag := range []string{"config", "cluster"} {
 				takesValue := func(f cli.Flag) bool { return f.Names()[0] == flag && cmdline.TakesValue(f) }
 				if strings.Contains(selected, " --"+flag+" ") && !slices.ContainsFunc(c.Flags, takesValue) {

@@ -61,7 +61,8 @@ func (c Commands) RestorePage() string {
 
 // NoQuorum returns the hint for a command that was refused because the cluster has no quorum.
 func (c Commands) NoQuorum() advice.Hint {
-	return advice.Hintf("to see which members are down: %s\n%s\notherwise, %s", memberStatus, advice.StartMajority, QuorumHint(c.Recover()))
+	return advice.Hintf("to see which members are down: %s\n%s\notherwise, %s",
+		advice.MemberStatus, advice.StartMajority, QuorumHint(c.Recover()))
 }
 
 // Renewal returns advice on renewing etcd's server and client certificates with the installer. It is empty if etcdha

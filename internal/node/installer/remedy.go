@@ -60,9 +60,7 @@ var NeverCompacted = advice.Hintf("without Kubernetes, etcd never compacts unles
 	advice.Command("etcdha member restart --ssh --set auto-compaction-retention=1h"))
 
 // AskElsewhere is the remedy for members that this host does not reach.
-var AskElsewhere = advice.Hintf("on a host that reaches every member: %s", memberStatus)
-
-const memberStatus advice.Command = "etcdha member status"
+var AskElsewhere = advice.Hintf("on a host that reaches every member: %s", advice.MemberStatus)
 
 // RecoverHint returns advice on recovering the cluster. If i is nil, the advice is [Recover]. Otherwise it points to
 // the installer's procedure, because "etcdha recover" refuses such clusters.

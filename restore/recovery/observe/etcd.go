@@ -184,7 +184,7 @@ func queryOwnMember(ctx context.Context, all clients, e *recovery.Etcd) {
 		}
 	})
 
-	hint := advice.Hintf("no data loss was detected; check that this command works on that host: %s", advice.Command("etcdha member status"))
+	hint := advice.Hintf("no data loss was detected; check that this command works on that host: %s", advice.MemberStatus)
 	if isDenied(err) {
 		hint = advice.Prose("etcd asks for a login: add --user NAME for a user with the root role")
 	}

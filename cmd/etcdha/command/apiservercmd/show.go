@@ -121,9 +121,7 @@ func (o *showOptions) observe(ctx context.Context, c *cmdline.Call, f *etcdserve
 	membership, err := etcd.Observe(ctx)
 	switch {
 	case errors.Is(err, fail.ErrUnsafe): // the servers have different data
-		hint := fail.Hint(err)
-		hint.Text = strings.ReplaceAll(hint.Text, "\n", "; ")
-		shown.Members = &shownMembers{Trouble: advice.Hintf("%v; %s", err, hint)}
+		shown.Members = &shownMembers{Trouble: advice.Hintf("%v; %s", err, fail.Hint(err).OneLine())}
 		return shown, nil
 	case err != nil:
 		shown.Trouble = err.Error()

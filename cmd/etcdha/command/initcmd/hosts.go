@@ -95,8 +95,8 @@ func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bu
 	printed, err := h.machine.Run(ctx, provision.JoinService(data), nil)
 	stop()
 
-	// The output of the host may include the warning of [setup.warnOfGuard].
-	console.PrintIndented(s.out, "", advice.Hint{Text: printed, Commands: []advice.Command{guardMember}})
+	// The output of the host may have commands, which must not be wrapped.
+	console.PrintIndented(console.Verbatim(s.out), "", advice.Prose(printed))
 	if err == nil && h.report.Etcd.NeedsGuard {
 		s.hasUnguardedHost = true
 	}

@@ -218,7 +218,7 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 		Observed: func(o *membership.Observation) { last = o },
 	})
 	if err == nil && finished < len(asked) {
-		err = fail.WithHint(fmt.Errorf("%d of %d members were not defragmented", len(asked)-finished, len(asked)), "%s", showStatus)
+		err = fail.WithHint(fmt.Errorf("%d of %d members were not defragmented", len(asked)-finished, len(asked)), "%s", advice.MemberStatus)
 	}
 	if err := errors.Join(err, failed); err != nil {
 		return err

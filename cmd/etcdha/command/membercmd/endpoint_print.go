@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -68,7 +69,7 @@ func (o *endpointOptions) printHealth(c *cmdline.Call, all []reply[*pb.AlarmResp
 	for _, t := range all {
 		h := healthOf(t)
 		if !h.Health {
-			unhealthy = fail.WithHint(errors.New("unhealthy cluster"), "to see what is wrong: %s", showStatus)
+			unhealthy = fail.WithHint(errors.New("unhealthy cluster"), "to see what is wrong: %s", advice.MemberStatus)
 		}
 
 		out = append(out, h)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -137,7 +138,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 		}
 	}
 
-	return errors.Join(o.print(ctx, c, m, first, sourceOf(seen, first)), fail.WithHint(err, "%s", showStatus))
+	return errors.Join(o.print(ctx, c, m, first, sourceOf(seen, first)), fail.WithHint(err, "%s", advice.MemberStatus))
 }
 
 // sourceOf returns the endpoint that has sent a member list.

@@ -11,7 +11,6 @@ import (
 
 // Commands that this package advises in several places.
 const (
-	showStatus advice.Command = "etcdha member status"
 	defragAll  advice.Command = "etcdha member defrag"
 	disarmAll  advice.Command = "etcdha alarm disarm"
 	saveBackup advice.Command = "etcdha snapshot save"

@@ -307,7 +307,7 @@ func (r *stepReporter) suggestNext(o *membership.Observation) (first string, com
 	// After a peer URL update, remind the user to restart etcd. That is unnecessary with an --on-step hook, which would
 	// have restarted etcd.
 	if r.last.Kind == quorum.Update && r.start.onStep == "" {
-		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:", showStatus
+		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:", advice.MemberStatus
 	}
 
 	if r.pendingLearner != nil {
@@ -319,7 +319,7 @@ func (r *stepReporter) suggestNext(o *membership.Observation) (first string, com
 	findings := slices.DeleteFunc(membership.Findings(withHostCommands(o)), func(f membership.Finding) bool {
 		return r.hasTarget && f.Code == finding.LearnerReady
 	})
-	return "", cmp.Or(option.NextAfter(findings), showStatus)
+	return "", cmp.Or(option.NextAfter(findings), advice.MemberStatus)
 }
 
 // finishDryRun prints the result of a dry run. It returns an error if any step would be refused, because such a plan

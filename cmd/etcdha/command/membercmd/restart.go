@@ -241,6 +241,6 @@ func (o *restartOptions) printResult(c *cmdline.Call, work *rollout.Work, done r
 	}
 
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, done.Seen))
-	console.PrintNext(c.Stderr, option.WithTypedFlags(c, showStatus))
+	console.PrintNext(c.Stderr, option.WithTypedFlags(c, advice.MemberStatus))
 	return nil
 }

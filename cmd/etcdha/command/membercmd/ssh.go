@@ -97,7 +97,7 @@ func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshG
 }
 
 var continueHint = advice.Hintf("fix the error, and repeat the command: it continues where it has stopped\n"+
-	"for the line that gives it up: %s", showStatus)
+	"for the line that gives it up: %s", advice.MemberStatus)
 
 type sshGoal func(*rollout.Rollout) (membership.Goal, error)
 

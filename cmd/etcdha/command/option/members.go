@@ -177,7 +177,7 @@ func (m *Cluster) ObserveLeader(ctx context.Context, c *cmdline.Call) (*membersh
 		return nil, nil, fail.WithHint(errors.New("quorum is lost, so the cluster cannot be changed"), "%s", hint)
 	case leader == nil || leader.Status == nil:
 		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
-			"run this command on the leader's host; to find the leader, run: %s", advice.Command("etcdha member status"))
+			"run this command on the leader's host; to find the leader, run: %s", advice.MemberStatus)
 	}
 	return seen, leader, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot/changelog"
@@ -42,10 +43,10 @@ func WithTypedFlags(c *cmdline.Call, command advice.Command) advice.Command {
 	if c.IsSet("store") || c.Configured.Store {
 		line = strings.ReplaceAll(line, " --store=URL", "")
 	}
-	return advice.Command(line).EditCalls(func(call *advice.Call) { addToCall(c, call) })
+	return shell.EditCalls(advice.Command(line), func(call *shell.Call) { addToCall(c, call) })
 }
 
-func addToCall(c *cmdline.Call, call *advice.Call) {
+func addToCall(c *cmdline.Call, call *shell.Call) {
 	if call.HasFlag("help") {
 		return
 	}

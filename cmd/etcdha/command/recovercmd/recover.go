@@ -391,8 +391,12 @@ func (o *recoverOptions) runDry(ctx context.Context, c *cmdline.Call, r *recover
 
 // whyNoBackup returns the error of the stores, with its hint. It is meaningful only if v has no backup.
 func (o *recoverOptions) whyNoBackup(v *recovery.View) error {
+	if o.storeErr != nil {
+		return o.storeErr
+	}
+
 	h := v.BestInformed()
-	return cmp.Or(o.storeErr, fail.WithHint(errors.New(h.BackupErr), "%s", h.BackupAdvice()))
+	return fail.WithHint(errors.New(h.BackupErr), "%s", h.BackupAdvice())
 }
 
 func hintOf(storeErr error) advice.Hint {

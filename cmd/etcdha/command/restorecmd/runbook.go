@@ -150,7 +150,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 	}
 	if !seen.HasQuorum {
 		return nil, fail.WithHint(errors.New("cannot generate the runbook: the cluster has no quorum"),
-			"docs/disasters.md has recovery steps for any cluster; begin with: %s", advice.Command("etcdha member status"))
+			"docs/disasters.md has recovery steps for any cluster; begin with: %s", advice.MemberStatus)
 	}
 
 	book, err := runbook.Observe(ctx, seen, m.Client.Registry(m.Endpoints))

@@ -1,8 +1,10 @@
-package advice
+package status
 
 import (
 	"regexp"
 
+	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -14,34 +16,34 @@ var selectors = []struct {
 	config, cluster, variable bool
 }{
 	// member guard acts on the member of its host.
-	{command: named(`member guard|audit explain`)},
+	{command: commandNamed(`member guard|audit explain`)},
 
 	// These commands cover all clusters.
-	{command: named(`status|daemon check`), config: true},
+	{command: commandNamed(`status|daemon check`), config: true},
 
 	// recover checks whether its host belongs to the cluster only if it finds the file by itself.
-	{command: named(`recover`), cluster: true},
+	{command: commandNamed(`recover`), cluster: true},
 
 	// These commands lack --cluster, or have etcdctl's switch of that name.
-	{command: named(`compact|defrag|(alarm|endpoint) \w+|member (defrag|list|move-leader|what-if)`), config: true, variable: true},
+	{command: commandNamed(`compact|defrag|(alarm|endpoint) \w+|member (defrag|list|move-leader|what-if)`), config: true, variable: true},
 
-	{command: named(`init --add-store URL`), config: true, cluster: true},
-	{command: named(`audit|topology|daemon --once [\w-]+|(member|restore|snapshot|storage) [\w-]+`), config: true, cluster: true},
+	{command: commandNamed(`init --add-store URL`), config: true, cluster: true},
+	{command: commandNamed(`audit|topology|daemon --once [\w-]+|(member|restore|snapshot|storage) [\w-]+`), config: true, cluster: true},
 }
 
-func named(commands string) *regexp.Regexp { return regexp.MustCompile(`^(` + commands + `)\b`) }
+func commandNamed(commands string) *regexp.Regexp { return regexp.MustCompile(`^(` + commands + `)\b`) }
 
 // ForCluster makes the etcdha commands in a hint select one of the clusters in a configuration file.
 //
 // isNamed is true if the user has named the file, so that a command would not find it by itself.
-func ForCluster(hint Hint, file, cluster string, isNamed bool) Hint {
-	return hint.Edit(func(c Command) Command {
-		return c.EditCalls(func(call *Call) { selectCluster(call, file, cluster, isNamed) })
+func ForCluster(hint advice.Hint, file, cluster string, isNamed bool) advice.Hint {
+	return hint.Edit(func(c advice.Command) advice.Command {
+		return shell.EditCalls(c, func(call *shell.Call) { selectCluster(call, file, cluster, isNamed) })
 	})
 }
 
 // selectCluster adds the selection of the cluster after the name of the command.
-func selectCluster(call *Call, file, cluster string, isNamed bool) {
+func selectCluster(call *shell.Call, file, cluster string, isNamed bool) {
 	for _, s := range selectors {
 		name := s.command.FindString(call.Args)
 		if name == "" {
