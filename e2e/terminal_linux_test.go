@@ -34,7 +34,7 @@ func TestTerminalWrapsOnlyProse(t *testing.T) {
 		t.Errorf("a log precedes the result:\n%s", saved)
 	}
 	expect.Contains(t, onTerminal(t, append(save, "--log-level=info")...),
-		`level=WARN msg="every user of this host can remove or replace the backups in this store;`)
+		`level=WARN msg="every user of this host can remove or replace the backups in this store"`)
 
 	for _, form := range []string{"simple", "table", "json"} {
 		status := []string{"snapshot", "status", "latest", "--store", dir, "-w", form}
@@ -44,6 +44,18 @@ func TestTerminalWrapsOnlyProse(t *testing.T) {
 	expect.Contains(t, members, "  NAME  ROLE  ", "  LAG\n", " m1 --peer-urls=URL\n")
 	add := e2etest.With([]string{"member", "add", "m2", "--peer-urls=https://127.0.0.1:1", "--dry-run"}, cluster.Flags()...)
 	expect.Contains(t, onTerminal(t, add...), "\n     healthy before  1 of 1, can lose 0\n")
+}
+
+// Half of this command would run without moving the old data.
+func TestTerminalKeepsAShellScriptOnOneLine(t *testing.T) {
+	t.Parallel()
+	cluster := e2etest.StartCluster(t, "37", 1)
+	add := []string{"member", "add", "m2", "--peer-urls=https://127.0.0.1:1", "--yes"}
+
+	shown := onTerminal(t, e2etest.With(add, cluster.Flags()...)...)
+	if !regexp.MustCompile(`\[ -e \S+ \] \|\| if .*; fi\n`).MatchString(shown) {
+		t.Errorf("no line has the whole command:\n%s", shown)
+	}
 }
 
 func TestTerminalWrapsHelpAndErrors(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
@@ -220,7 +221,7 @@ const beforeStart = `# If an old member ran on this host, remove its unit or man
 // AsideCommand returns the shell command that renames the old member directory, and a separate WAL directory if there is
 // one. If there is nothing to rename, the command still creates the destination. A second run sees that the destination
 // exists and does nothing, so it cannot move the new member's data.
-func (n StartedMember) AsideCommand() string {
+func (n StartedMember) AsideCommand() advice.Command {
 	command := n.moveAsideCommand(n.DataDir + "/member")
 	if n.WALDir != "" {
 		command += " && { " + n.moveAsideCommand(n.WALDir) + "; }"
@@ -228,8 +229,8 @@ func (n StartedMember) AsideCommand() string {
 	return command
 }
 
-func (n StartedMember) moveAsideCommand(dir string) string {
-	return fmt.Sprintf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi",
+func (n StartedMember) moveAsideCommand(dir string) advice.Command {
+	return advice.Commandf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi",
 		text.Quote(dir), text.Quote(dir+"."+n.Aside()))
 }
 
@@ -238,7 +239,7 @@ func (n StartedMember) headerComment() string {
 	if n.ID == 0 {
 		return n.unknownFlagsComment()
 	}
-	return beforeStart + "#   " + n.AsideCommand() + "\n" + n.unknownFlagsComment()
+	return beforeStart + "#   " + string(n.AsideCommand()) + "\n" + n.unknownFlagsComment()
 }
 
 // unknownFlagsComment returns comment lines that list the flags that could not be read from the other members, or "".
@@ -282,7 +283,7 @@ func (n StartedMember) commandLine() string {
 	if n.ID == 0 {
 		return line
 	}
-	return beforeStart + n.AsideCommand() + " &&\n\n" + line
+	return beforeStart + string(n.AsideCommand()) + " &&\n\n" + line
 }
 
 // unit returns the member's systemd unit. The unit has no start timeout, because a new etcd notifies systemd only after

@@ -78,7 +78,7 @@ func targetDocument(data []byte) ([]byte, error) {
 			break
 		}
 		if err != nil {
-			return nil, fail.WithHint(err, "the file must have only YAML, indented with spaces and not with tabs: see docs/membership.md")
+			return nil, fail.WithHint(err, "%s", textfile.YAMLHint)
 		}
 
 		var content any

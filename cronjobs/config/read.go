@@ -128,10 +128,7 @@ func read(path string, data []byte, o Options) (*File, error) {
 	return readPart(path, data, o, nil)
 }
 
-const (
-	tooLargeFix = "check the name of the file, or divide the clusters among several daemons"
-	syntaxFix   = `up to this line, indent with spaces, close every quote and bracket, and quote values such as "@hourly" and "* * * * *"`
-)
+const tooLargeFix = "check the name of the file, or divide the clusters among several daemons"
 
 // readPart reads the part of the configuration that s selects. If s is nil, it reads the whole configuration.
 func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
@@ -162,7 +159,7 @@ func (r *reader) parse(data []byte) *yaml.Node {
 	syntax, isInvalid := errors.AsType[*textfile.YAMLSyntaxError](err)
 	switch {
 	case isInvalid:
-		r.fail(syntax.Line, "invalid YAML: "+syntax.Reason, syntaxFix)
+		r.fail(syntax.Line, "invalid YAML: "+syntax.Reason, textfile.YAMLHint)
 		return nil
 	case err != nil:
 		r.fail(0, err.Error(), tooLargeFix)

@@ -39,7 +39,7 @@ func Follow(file string, removed, current []string) (bool, error) {
 	}
 
 	// The same URLs can occur in other lists and in comments, so parse each result to find the right edit.
-	for _, edit := range yamledit.ReplaceLists(string(data), old, wanted) {
+	for _, edit := range yamledit.ReplaceLists(string(data), old, wanted, yamledit.DropComments) {
 		text := yamledit.Apply(string(data), edit)
 		if written, _ := findEndpointList([]byte(text), known); written != nil && slices.Equal(valuesOf(written), wanted) {
 			return true, host.WriteFile(file, text)

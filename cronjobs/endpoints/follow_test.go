@@ -22,6 +22,7 @@ func TestFollowChangesOnlyTheList(t *testing.T) {
 		"- endpoints:\n  - A # old\n  # a note\n  - B # new\n":     "- endpoints:\n  # a note\n  - B # new\n  - C\n",
 		"- endpoints: [\n    A, # old\n    'B' # new\n  ]\n":       "- endpoints: [\n    'B', # new\n    'C'\n  ]\n",
 		"- endpoints: [\n    \"C\",\n    \"B\",\n    \"A\"\n  ]\n": "- endpoints: [\n    \"C\",\n    \"B\"\n  ]\n",
+		"- endpoints:\n  - B # b\n  - A # a\n":                     "- endpoints:\n  - B # b\n  - C\n",
 		"- endpoints: [C, B]\n":                                    "- endpoints: [C, B]\n",
 		"- endpoints: [L]\n- name: x\n":                            "- endpoints: [L]\n- name: x\n",
 	} {

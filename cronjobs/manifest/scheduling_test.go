@@ -41,7 +41,7 @@ func cronJobOf(t *testing.T, config string, o manifest.Options) (cronJob, pod an
 }
 
 func TestCronJobRunsOnTheServersOfRKE2(t *testing.T) {
-	_, pod, _ := cronJobOf(t, rke2Config, manifest.Options{Tolerations: []string{"dedicated=etcd:NoSchedule", "example.com/team"}})
+	_, pod, _ := cronJobOf(t, rke2Config, manifest.Options{Tolerations: []string{"dedicated=etcd:NoSchedule", "", "example.com/team"}})
 
 	var got []string
 	for _, toleration := range at(pod, "tolerations").([]any) {

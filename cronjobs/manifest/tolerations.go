@@ -16,6 +16,10 @@ var taintEffects = []string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}
 func (o Options) tolerations() ([]any, error) {
 	var all []any
 	for _, taint := range o.Tolerations {
+		if taint == "" { // as from an unset variable in a script
+			continue
+		}
+
 		toleration, err := tolerationOf(taint)
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -64,11 +65,12 @@ func notFound(name, kind string, others []string, empty bool) error {
 		return fmt.Errorf("%s is empty, but should contain a %s", name, names[kind])
 	case kind == PrivateKey && slices.Contains(others, protectedKey):
 		return fail.WithHint(fmt.Errorf("the key in %s is protected by a password", name),
-			"write a copy of the key without a password: (umask 077; openssl pkey -in %s -out NEW)", text.Quote(name))
+			"write a copy of the key without a password: %s", advice.Commandf("(umask 077; openssl pkey -in %s -out NEW)", text.Quote(name)))
 	case len(others) > 0:
 		return fmt.Errorf("%s has no %s; it contains: %s", name, names[kind], strings.ToLower(strings.Join(others, ", ")))
 	}
-	return fmt.Errorf("%s has no %s in PEM or DER", name, names[kind])
+	return fail.WithHint(fmt.Errorf("%s has no %s in PEM or DER", name, names[kind]),
+		"in PEM, BEGIN and END each need a line of their own, without an indent; convert other formats, such as PKCS #12, with openssl")
 }
 
 // blocks parses the content of a file into PEM blocks. The content may be PEM, DER, or either of them in base64.

@@ -70,7 +70,7 @@ func TestInvalidPEMFilesAreExplained(t *testing.T) {
 		{"a key", textfile.Certificate, key, "has no certificate; it contains: private key", ""},
 		{"a certificate", textfile.PrivateKey, cert, "has no private key; it contains: certificate", ""},
 		{"a key with a password", textfile.PrivateKey, pem.EncodeToMemory(block), "is protected by a password", "openssl pkey -in"},
-		{"lost line breaks", textfile.PrivateKey, bytes.ReplaceAll(key, []byte("\n"), nil), "has no private key in PEM or DER", ""},
+		{"lost line breaks", textfile.PrivateKey, bytes.ReplaceAll(key, []byte("\n"), nil), "no private key in PEM", "a line of their own"},
 		{"something else", textfile.PrivateKey, []byte("hunter2"), "has no private key in PEM or DER", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

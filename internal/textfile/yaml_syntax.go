@@ -8,6 +8,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
+// YAMLHint covers the usual causes of invalid YAML.
+const YAMLHint = `up to this line, indent with spaces, close every quote and bracket, and quote values such as "@hourly" and "* * * * *"`
+
 // A YAMLSyntaxError describes where a text stops being valid YAML. It never quotes a value, which may be a secret.
 type YAMLSyntaxError struct {
 	Line   int // the line in which the parser stopped; the mistake may be in an earlier line

@@ -42,19 +42,27 @@ var layouts = []layout{
 // maxLists limits the effort for a text that repeats a list many times.
 const maxLists = 50
 
+// Comments says what happens to the comment of a value that another value replaces.
+type Comments int
+
+const (
+	InheritComments Comments = iota // the new value gets the comment
+	DropComments                    // the comment leaves with its value
+)
+
 // ReplaceLists returns an edit for each list of the old values in text, sorted by position. Each edit gives its list the new values.
 // It takes no [Place], because a parser knows no places inside a string, where a ConfigMap has its lists. Values are addresses
 // that need no escapes, and old must not be empty.
 //
-// A value that stays keeps its quotes and comment, even if it moves. A new value inherits those of the value that it replaces.
+// A value that stays keeps its quotes and comment, even if it moves. A new value inherits the quotes of the value that it replaces.
 // A list is omitted if it has an anchor or alias as an item, or if it has a comment between items that lack lines of their own.
-func ReplaceLists(text string, old, new []string) []Edit {
+func ReplaceLists(text string, old, new []string, comments Comments) []Edit {
 	var all []Edit
 	for _, layout := range layouts {
 		for _, l := range layout.find(text, old) {
 			overlaps := func(e Edit) bool { return e.Start < l.end && l.start < e.End }
 			if !slices.ContainsFunc(all, overlaps) {
-				all = append(all, Edit{l.start, l.end, l.with(new)})
+				all = append(all, Edit{l.start, l.end, l.with(new, comments)})
 			}
 		}
 	}
@@ -105,13 +113,13 @@ func (s layout) find(text string, values []string) (all []list) {
 }
 
 // with returns the text of the list with other values.
-func (l list) with(values []string) string {
+func (l list) with(values []string, comments Comments) string {
 	last := l.items[len(l.items)-1]
 	var out strings.Builder
 	out.WriteString(l.text[l.start:l.items[0].start])
 
 	written := 0
-	for i, successors := range l.successors(values) {
+	for i, successors := range l.successors(values, comments) {
 		if l.hasLineForEachItem && i > 0 {
 			out.WriteString(l.gapBefore(i))
 		}
@@ -151,7 +159,7 @@ func (l list) separator(i int) string {
 }
 
 // successors returns, for each old item, the new items that take its place.
-func (l list) successors(values []string) [][]item {
+func (l list) successors(values []string, comments Comments) [][]item {
 	all := make([][]item, len(l.items))
 	next := 0 // index of the first old item that has not been handled yet
 
@@ -168,6 +176,9 @@ func (l list) successors(values []string) [][]item {
 			i = next
 			model = l.items[i]
 			next++
+		}
+		if comments == DropComments {
+			model.tail = ""
 		}
 		all[i] = append(all[i], l.itemFor(value, model))
 	}

@@ -259,7 +259,7 @@ func TestReplaceListsChangesOnlyThatList(t *testing.T) {
 		before, inside, after := g.file(marked)
 		text := before + inside + after
 
-		edits := yamledit.ReplaceLists(text, old, wanted)
+		edits := yamledit.ReplaceLists(text, old, wanted, yamledit.InheritComments)
 		if len(edits) != 1 {
 			t.Fatalf("seed %d: got %d edits of %q, want 1", seed, len(edits), text)
 		}
@@ -276,7 +276,7 @@ func TestReplaceListsChangesOnlyThatList(t *testing.T) {
 		}
 		g.expectLineEnds(t, got)
 
-		same := yamledit.Apply(text, yamledit.ReplaceLists(text, old, old)...)
+		same := yamledit.Apply(text, yamledit.ReplaceLists(text, old, old, yamledit.InheritComments)...)
 		expect.Equal(t, fmt.Sprintf("seed %d: text with the same values", seed), same, text)
 	}
 }
@@ -308,13 +308,14 @@ func TestAListInJSONStaysValid(t *testing.T) {
 		before, _ := json.MarshalIndent(map[string]any{"m": old}, "", "\t")
 		want, _ := json.MarshalIndent(map[string]any{"m": wanted}, "", "\t")
 
-		got := yamledit.Apply(string(before), yamledit.ReplaceLists(string(before), old, wanted)...)
+		got := yamledit.Apply(string(before), yamledit.ReplaceLists(string(before), old, wanted, yamledit.InheritComments)...)
 		expect.Equal(t, fmt.Sprintf("seed %d: text", seed), got, string(want))
 	}
 }
 
 func TestListsThatAreNotEdited(t *testing.T) {
 	for _, text := range []string{"m: [a, # one\n  b]", "m: [a, *b]", "m:\n- &x a\n- b", "m: [a, b, c]", "m: [ # a, b]\n  c]"} {
-		expect.Equal(t, text+": edits", len(yamledit.ReplaceLists(text, []string{"a", "b"}, []string{"c"})), 0)
+		edits := yamledit.ReplaceLists(text, []string{"a", "b"}, []string{"c"}, yamledit.InheritComments)
+		expect.Equal(t, text+": edits", len(edits), 0)
 	}
 }

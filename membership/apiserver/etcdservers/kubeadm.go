@@ -218,7 +218,7 @@ var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `
 // configuration, so each edit changes that many consecutive occurrences together.
 func (c *configuration) replacementsIn(text string, servers []string) []replacement {
 	var all []replacement
-	edits := yamledit.ReplaceLists(text, c.servers, servers)
+	edits := yamledit.ReplaceLists(text, c.servers, servers, yamledit.InheritComments)
 
 	for i := range len(edits) - c.copies + 1 {
 		together := edits[i : i+c.copies]

@@ -19,7 +19,11 @@ const bom = "\ufeff"
 
 // readYAML reads a static pod manifest or a kubeadm configuration.
 func readYAML(_ systemdunit.Host, src *source) (*File, error) {
-	if err := textfile.CheckYAML([]byte(src.data)); err != nil {
+	err := textfile.CheckYAML([]byte(src.data))
+	if _, isInvalid := errors.AsType[*textfile.YAMLSyntaxError](err); isInvalid {
+		return nil, src.refuse(0, err.Error(), "repair the file first")
+	}
+	if err != nil {
 		return nil, src.refuse(0, "cannot be read: "+err.Error(), "check the name of the file")
 	}
 
