@@ -46,6 +46,9 @@ func (p *Plan) allows(step *Step, h *Host) bool {
 	// approved start of kube-apiserver also permits Mark.
 	case step.Kind == Mark:
 		return p.hasStep(isHost, Mark, StartAPIServer)
+	// Nor can a plan predict that the agent of a kube-apiserver shortens its list while the members join.
+	case step.Kind == Rewire:
+		return p.hasStep(isHost, Rewire, StartAPIServer)
 	case step.Kind == Remove:
 		return len(filter(step.removes, p.removes)) == len(step.removes)
 	case step.Kind == StopEtcd:

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
@@ -156,6 +157,33 @@ func TestOnlyTheApprovedPlanRuns(t *testing.T) {
 		m.during = func(*Step, *Host) error { c.change(m.view); return nil }
 		if _, err := m.recover(t.Context()); !errors.Is(err, errNotApproved) || len(m.taken) != 1 {
 			t.Errorf("%s: %v after %q", name, err, m.taken)
+		}
+	}
+}
+
+// While the members join, the agent of a kube-apiserver may give it only the members that have joined so far.
+func TestAnAgentDoesNotStopARecovery(t *testing.T) {
+	for members := 2; members <= 5; members++ {
+		for agent := range members {
+			m := &model{view: world(strings.Repeat("empty, ", members-1) + "empty")}
+			var all []string
+			for i := range members {
+				all = append(all, member(i+1).ClientURLs...)
+			}
+			for _, h := range m.view.Hosts {
+				h.APIServer.Stacked = false
+				h.APIServer.Servers = all
+			}
+			m.during = func(step *Step, _ *Host) error {
+				if step.Kind == Join {
+					m.view.Hosts[agent].APIServer.Servers = all[:1]
+				}
+				return nil
+			}
+
+			v, err := m.recover(t.Context())
+			expect.NoError(t, err)
+			expect.Equal(t, "servers of the agent's kube-apiserver", v.Hosts[agent].APIServer.Servers, all)
 		}
 	}
 }
