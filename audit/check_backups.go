@@ -56,7 +56,7 @@ var backupChecks = []Check{
 	{ID: "backup-keys", Topic: topicBackups, judge: judgeKeys,
 		Title: "a backup outside of this host includes the control plane's files",
 		Why: "A restored cluster needs its CAs, service-account keys and encryption configuration. Without them, Secrets cannot be decrypted, " +
-			"and certificates and tokens are invalid. To see the files in a backup, run etcdha restore files."},
+			"and certificates and tokens are invalid. The files in a backup are listed by etcdha restore files."},
 }
 
 // Age limits for the newest verified backup, the newest rehearsed backup and the last recovery dry run. The first two

@@ -276,7 +276,7 @@ func (l *Local) awaitJoin(ctx context.Context, isEnough func(context.Context) bo
 			return false, nil
 		}
 
-		l.Control.Waiting("kubeadm join; to follow it there: journalctl -fu " + JoinUnit)
+		l.Control.Waiting("kubeadm join, whose log is in the journal of the unit " + JoinUnit)
 		if err := timer.Sleep(ctx, time.Second/2); err != nil {
 			return false, err
 		}
