@@ -88,7 +88,7 @@ func readKeyFile(name string) ([]byte, error) {
 func findKeys(name string, data []byte, kind string) (all [][]byte, _ error) {
 	found, err := textfile.FindPEM(name, data, kind)
 	if err != nil {
-		return nil, fail.WithHint(err, "%s", keyHint)
+		return nil, fail.ReplaceHint(err, "%s", advice.Lines(fail.Hint(err), keyHint))
 	}
 
 	for block, rest := pem.Decode(found); block != nil; block, rest = pem.Decode(rest) {
