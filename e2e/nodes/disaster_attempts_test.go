@@ -189,14 +189,14 @@ func (a *attempts) obey(line string, r result) string {
 		return line + found(` --replace \w+`)
 	case found("add --cluster NAME/LINEAGE") != "" && a.accepted != nil: // the accepted one is listed last
 		return line + " --cluster=" + found(`.* (default/\S+) \(newest`)
-	case found("belong to two clusters") != "" && a.accepted != nil: // as recover-rules.md says
+	case found("belong to two clusters") != "" && a.accepted != nil: // as recover-limits.md says
 		for _, n := range a.members {
 			if n != a.accepted {
 				n.must("etcdha host set-aside")
 			}
 		}
 		return line
-	case doesNotStart.MatchString(r.stdout): // as recover-rules.md says
+	case doesNotStart.MatchString(r.stdout): // as recover-limits.md says
 		a.node(doesNotStart.FindStringSubmatch(r.stdout)[1]).must("etcdha host set-aside")
 		return line
 	case found("this plan was not approved") != "" && hasChanged(r):
