@@ -1,9 +1,33 @@
-// Command bench measures etcdha beside the stock tools, with the same data on the same machine. It prints the tables of
-// docs/performance.md.
+// Command bench measures etcdha beside the stock tools, with the same data on the same machine. docs/performance.md
+// quotes its tables. Run it with make bench BENCH=FLAGS. The flag -only selects one part, and the part bill counts the
+// requests behind docs/costs.md.
 //
 // Only ratios and memory can be compared between machines. A time depends on the disk, on the state of the memory and
 // on other work. Therefore all commands run in turn, in several rounds, and the median of the ratios counts. A time is
 // never a failure: the exit code is 0 if everything ran.
+//
+// # The published figures
+//
+// They are medians of three rounds, with versitygw as the S3 server, zstd 1.5.4, age 1.1.1 and s5cmd 2.3.0. Without SHA
+// instructions, SHA-256 limits a save to a file, a verification and a restore. The parts differ in these details:
+//
+//   - backup: The disk limits a save to a file, and the CPU limits a save to a store. XFS is faster, because a copy shares
+//     its blocks. The large db needs a disk that copies 6.6 GiB in 30 seconds; on a slower disk, lower -large-value-size.
+//   - free-pages: Overwrites and a compaction free the pages. -baseline adds another build to the same rounds.
+//   - service: The store is a directory on etcd's disk. The jobs run without the lower weights of the service's unit.
+//     The memory includes the etcd of the rehearsal.
+//   - capture: 256 clients write, with -rounds 7 -turn 5s. A turn is too short to include a merge or a HashKV.
+//   - replay: The day has 1,036,800 revisions. Each segment needs a key exchange, so a longer interval replays faster.
+//   - round-trips: The figures are from one run; see [lockstep]. A busy machine raises the counts of parallel reads. The
+//     figure for init is from a single run outside this program.
+//   - salvage: The figures are medians of two rounds.
+//   - outage: It needs 12 GiB in /var/cache, and -keys 50000 gives the db of 54 MiB. The times of stock.sh include the
+//     download. The lab's election timeout of 3 s lengthens each join. Members that start together on its one disk lose
+//     22 s in etcd's initial corruption check.
+//   - members: Four clients write through the load balancer. stock.sh takes no backup, checks no quorum, and sets up no
+//     service. Its time for the joins varies by almost a factor of two, so the joins show no winner.
+//
+// The parts hosts-off, outage and members need root.
 package main
 
 import (

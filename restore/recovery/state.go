@@ -10,6 +10,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
+// This file compares the states of clusters. It decides, for example, whether a data directory shows a cluster that was
+// bootstrapped again.
+
 // State describes a cluster's identity, members and revision.
 type State struct {
 	Cluster  uint64          `json:"cluster"` // 0 if the WAL is lost

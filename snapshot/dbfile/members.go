@@ -9,6 +9,8 @@ import (
 	"strconv"
 )
 
+// This file decides which members a db lists.
+
 // Member is a member of the cluster.
 //
 // etcd 3.5.1 to 3.5.19 write a member's entry only once, when the member is added. Such an entry has no client URLs. If
