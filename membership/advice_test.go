@@ -65,6 +65,7 @@ func describeState(voters []string, learner string) string {
 
 func TestAdvisedLinesAreAcceptedAndLeadToHealth(t *testing.T) { followAdvice(t, 47) }
 
+// Each line that member status or a refusal advises is run on a simulated cluster, in every state of up to five voters and a learner.
 func TestAdviceInEveryState_long(t *testing.T) { followAdvice(t, 1) }
 
 // followAdvice tests one of every stride states.

@@ -28,18 +28,21 @@ func (c *cluster) bootWithoutKubeadm(count int) (hosts []*node) {
 
 // A distribution runs etcd itself. A script stands in for it: see testdata/distribution.sh.
 type distribution struct {
-	name, unit, root, page string
-	hosts                  int
-	ownWay                 string // to remove a member
+	name, unit, root string
+	restore          string // the heading in distributionsPage
+	hosts            int
+	ownWay           string // to remove a member
 }
+
+const distributionsPage = "k3s.md"
 
 // Each distribution is protected, and comes back by its runbook, and on a new host by its page.
 func TestDistributions(t *testing.T) {
 	t.Parallel()
 	for _, d := range []distribution{
-		{"k3s", "k3s", "/var/lib/rancher/k3s", "k3s.md", 3, "kubectl delete node"},
-		{"rke2", "rke2-server", "/var/disk/rke2", "k3s.md", 1, "kubectl delete node"},
-		{"k0s", "k0scontroller", "/var/lib/k0s", "k0s.md", 3, "k0s etcd leave"},
+		{"k3s", "k3s", "/var/lib/rancher/k3s", "Restore k3s or RKE2", 3, "kubectl delete node"},
+		{"rke2", "rke2-server", "/var/disk/rke2", "Restore k3s or RKE2", 1, "kubectl delete node"},
+		{"k0s", "k0scontroller", "/var/lib/k0s", "Restore k0s", 3, "k0s etcd leave"},
 	} {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
@@ -81,7 +84,7 @@ func (d distribution) recoversOnNewHost(hosts []*node, spare *node) {
 	d.start(spare, spare)
 	spare.must("systemctl stop " + d.unit)
 
-	steps := blocks(spare.t, d.page, "Restore")
+	steps := blocks(spare.t, distributionsPage, d.restore)
 	for i, step := range steps {
 		steps[i] = strings.NewReplacer("/var/lib/rancher/k3s", d.root, "start k3s", "start "+d.unit).Replace(step)
 	}
@@ -135,8 +138,8 @@ func (d distribution) refusesChanges(hosts []*node) {
 	for _, command := range []string{"member remove w1 --yes", "member guard --yes", "host stop etcd", "host set-aside", "recover --dry-run"} {
 		last.prints("etcdha "+command, 11, "manages etcd on this host", d.ownWay)
 	}
-	// The example of k3s also fits RKE2: the comparison ignores words with a digit.
-	manual.Shows(last.t, "docs/"+d.page, "etcdha host set-aside", last.prints("etcdha host set-aside", 11))
+	// The example of k3s also fits RKE2 and k0s: the comparison ignores words with a digit.
+	manual.Shows(last.t, "docs/"+distributionsPage, "etcdha host set-aside", last.prints("etcdha host set-aside", 11))
 	last.prints("etcdha host restore s.db", 11, "is running")
 
 	last.must("systemctl stop " + d.unit)

@@ -172,6 +172,7 @@ func TestARestoreOfK3sDeletesTheOldNodes(t *testing.T) {
 		expect.NoError(t, c.Write(book))
 
 		_, allLost, _ := strings.Cut(book.String(), "## All data are lost")
-		expect.Equal(t, c.Installer.Name, strings.Contains(allLost, "`kubectl delete node NAME`"), c.Installer.Page == "docs/k3s.md")
+		isK3s := c.Installer.Name == "k3s" || c.Installer.Name == "RKE2"
+		expect.Equal(t, c.Installer.Name, strings.Contains(allLost, "`kubectl delete node NAME`"), isK3s)
 	}
 }

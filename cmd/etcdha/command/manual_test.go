@@ -23,8 +23,8 @@ import (
 const flagsOfOthers = `
 advertise-client-url anonymous-auth api-versions apiserver-bind-port auth-jwt-token auth-token cert-dir client-ca-file
 client-crl-file cluster-init config-file cri-socket election-timeout enable-worker endpoint-reconciler-type
-etcd-compaction-interval etcd-servers-overrides fail-swap-on force-new-cluster goaway-chance ignore-preflight-errors
-initial-cluster-state limit max-wals pod-manifest-path secrets-encryption skip-phases tags token-file`
+etcd-compaction-interval etcd-servers-overrides force-new-cluster goaway-chance ignore-preflight-errors
+initial-cluster-state limit max-wals secrets-encryption skip-phases tags token-file`
 
 // deliberateMistake is the flag with which command-line.md shows a hint.
 const deliberateMistake = "--stroe"

@@ -63,7 +63,7 @@ func k0s(root, _ string) *Installer {
 	pki := root + "/pki"
 
 	return &Installer{
-		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, NeedsBump: true, Mark: pki, Units: "k0scontroller", Config: config,
+		Name: "k0s", Page: "docs/k3s.md", RunsEtcd: true, NeedsBump: true, Mark: pki, Units: "k0scontroller", Config: config,
 
 		DataDir: root + "/etcd", SQLite: root + "/db/state.db",
 		CACert: pki + "/etcd/ca.crt", Cert: pki + "/apiserver-etcd-client.crt", Key: pki + "/apiserver-etcd-client.key",

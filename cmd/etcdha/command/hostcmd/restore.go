@@ -26,7 +26,7 @@ func restoreCommand() *cli.Command {
 The old data is moved aside. For the restore, the command runs k3s or RKE2 with the flags
 and variables from its systemd unit. It runs k0s with the k0s configuration file, or with
 the defaults if there is none. The command does not start the unit. For the full procedure,
-see docs/k0s.md or docs/k3s.md.`,
+see docs/k3s.md.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.UrgentAction(restoreByInstaller, struct{}{}),
 	}

@@ -61,7 +61,7 @@
         "/etc/k0s"
       ],
       "data": "/var/lib/k0s/etcd",
-      "page": "docs/k0s.md",
+      "page": "docs/k3s.md",
       "runsEtcd": true
     },
     "k3s": {
