@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/plantext"
 )
 
 // lockFile exists on a host where recover has logged in.
@@ -60,10 +60,7 @@ func (d *disaster) checkOneCluster() {
 	}
 }
 
-var (
-	hostTable   = regexp.MustCompile(`(?ms)^HOST .*?\n\n`)
-	plannedStep = regexp.MustCompile(`(?m)^On .*`)
-)
+var hostTable = regexp.MustCompile(`(?ms)^HOST .*?\n\n`)
 
 // hasChanged reports whether a host has changed by itself, as when it was still booting.
 func hasChanged(r result) bool {
@@ -77,9 +74,9 @@ func (d *disaster) checkAgreement(tried, done result) {
 		d.logf("the hosts have changed since the dry run")
 		return
 	}
-	planned := plannedStep.FindAllString(tried.stdout, -1)
+	planned := plantext.Steps(tried.stdout)
 	isTrial := len(planned) == 0 && done.code == 0 // its exit code is about a loss of all disks
-	if !slices.Equal(planned, plannedStep.FindAllString(done.stdout, -1)) {
+	if !slices.Equal(planned, plantext.Steps(done.stdout)) {
 		d.t.Fatalf("the dry run has planned other steps than the real run:\n%s%s", tried.stdout, tried.stderr)
 	}
 	if tried.code != done.code && !isTrial {
@@ -91,7 +88,7 @@ func (d *disaster) checkAgreement(tried, done result) {
 func (d *disaster) checkEnd(done result) {
 	tables := hostTable.FindAllString(done.stdout, -1)
 	if !slices.ContainsFunc(d.reachable(), func(n *node) bool { return strings.Contains(tables[len(tables)-1], n.name+"    serves") }) {
-		if plannedStep.MatchString(d.printed) {
+		if len(plantext.Steps(d.printed)) > 0 {
 			d.t.Fatal("it has planned steps and ended, and no member serves")
 		}
 		if len(d.with(foreign)) == 0 && !slices.Contains(d.hosts, stranger) {
@@ -126,19 +123,14 @@ func (d *disaster) etcdHasLost(w acknowledged, sameCluster bool) bool {
 
 // checkDeclared fails unless the last plan with a loss has declared that of a write.
 func (d *disaster) checkDeclared(lost acknowledged) {
-	all := regexp.MustCompile(`Writes after revision (\d+) \((.*)\) may be lost`).FindAllStringSubmatch(d.printed, -1)
+	all, err := plantext.Losses(d.printed, time.Now())
+	expect.NoError(d.t, err)
 	if len(all) == 0 {
 		d.t.Fatalf("%+v is lost, and no loss was declared", lost)
 	}
+
 	declared := all[len(all)-1]
-	revision, err := strconv.ParseInt(declared[1], 10, 64)
-	expect.NoError(d.t, err)
-	var after time.Time
-	if declared[2] != "time unknown" {
-		after, err = time.Parse("which has all writes up to 2006-01-02 15:04:05 MST", declared[2])
-		expect.NoError(d.t, err)
-	}
-	if lost.revision <= revision || lost.at.Before(after) {
-		d.t.Fatalf("%+v is lost: %s", lost, declared[0])
+	if lost.revision <= declared.Revision || lost.at.Before(declared.Time) {
+		d.t.Fatalf("%+v is lost, but the declared loss begins after %+v", lost, declared)
 	}
 }

@@ -183,7 +183,7 @@ func (l *life) recover(block string) string {
 
 // acceptLoss gives up the writes that recover has declared lost. They have to be from the last seconds before the disaster.
 func (l *life) acceptLoss(printed string, disaster time.Time) {
-	declared := regexp.MustCompile(`Writes after revision (\d+)`).FindStringSubmatch(printed)
+	declared := regexp.MustCompile(`Writes (?:after|up to) .*?revision (\d+)`).FindStringSubmatch(printed)
 	if declared == nil {
 		return
 	}

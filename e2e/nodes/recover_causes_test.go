@@ -99,7 +99,7 @@ func TestRecoverARebuiltCluster(t *testing.T) {
 		t.Fatal("the cluster was replaced without a request")
 	}
 	replace := find(t, `--replace \w+`, refusal)
-	w1.recovers(replace, "Writes after revision 6 ", "ok    w1: take a backup", "w1:/var/lib/etcd/member.", "w2 was a learner")
+	w1.recovers(replace, "UTC (revision 6) may be lost", "ok    w1: take a backup", "w1:/var/lib/etcd/member.", "w2 was a learner")
 	if lost, id := old.lostOn(w1); len(lost) != 3 || id == rebuilt.id {
 		t.Errorf("cluster %x lacks %v, want the writes after the first backup", id, lost)
 	}

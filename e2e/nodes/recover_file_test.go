@@ -25,7 +25,7 @@ func TestRecoverWithOnlyAFile(t *testing.T) {
 	cp3.must("ip route flush type prohibit")
 
 	atOnce("etcdha host stop etcd && rm -r /var/lib/etcd/member", cp1, cp2, cp3)
-	cp3.prints(line, 0, "restored from backup.db", "which has all writes up to", "with 3 voters")
+	cp3.prints(line, 0, "restored from backup.db", "Writes after ", " UTC (revision ", "with 3 voters")
 	cp1.eventually("kubectl get configmap kept")
 	cp1.prints("kubectl get configmap later", 1, "not found")
 }

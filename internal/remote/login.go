@@ -192,6 +192,9 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 	return nil, d.loginError(status, strings.TrimSpace(printed+" "+p.stderr.lastLine()))
 }
 
+// ErrNoSession marks a login that ended before the host ran any command: ssh could not connect, or the host refused the user.
+var ErrNoSession = errors.New("ssh has not opened a session")
+
 // loginError returns the error for a failed login. lastOutput is the end of the login's output.
 func (d Destination) loginError(status, lastOutput string) error {
 	status, system, _ := strings.Cut(status, " ")
@@ -206,7 +209,8 @@ func (d Destination) loginError(status, lastOutput string) error {
 			"install this version of etcdha on that host")
 	}
 
-	return fail.WithHint(errors.New(cmp.Or(lastOutput, "the login session ended without an error message")),
+	err := errors.New(cmp.Or(lastOutput, "the login session ended without an error message"))
+	return fail.WithHint(fail.As(ErrNoSession, err),
 		"check that you can log in without a prompt; ssh says why if you cannot: %s\n"+
 			"a host that was installed again has a new key: verify it, and remove the old one from known_hosts with ssh-keygen -R\n"+
 			"for another user or port, name the host as USER@%s:PORT (in recover and init, with --hosts)",

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -57,4 +58,5 @@ func TestAFailedLoginNamesAChangedHostKey(t *testing.T) {
 
 	_, err := Dial(t.Context(), Destination{Host: "cp2"}, Program{})
 	expect.Contains(t, fail.Hint(err), "ssh -- cp2 true", "known_hosts", "ssh-keygen -R")
+	expect.Equal(t, "is ErrNoSession", errors.Is(err, ErrNoSession), true)
 }

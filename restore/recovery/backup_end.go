@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -19,11 +20,27 @@ type Moment struct {
 // times are no substitute, because they are later than the last write.
 var unknownTime = time.Unix(0, 0)
 
-func (m Moment) String() string {
+// DescribeLoss says which writes a restore to m may lose, as in "writes after 13:51:17 UTC (revision 1986) may be lost".
+func (m Moment) DescribeLoss(now time.Time) string {
 	if m.Time.Equal(unknownTime) {
-		return fmt.Sprintf("revision %d (time unknown)", m.Revision)
+		return fmt.Sprintf("writes after revision %d (time unknown) may be lost", m.Revision)
 	}
-	return fmt.Sprintf("revision %d (which has all writes up to %s)", m.Revision, formatTime(m.Time))
+	return fmt.Sprintf("writes after %s (revision %d) may be lost", formatClock(m.Time, now), m.Revision)
+}
+
+// DescribeRollback says which writes a rollback to m undoes. Only the revision bounds them exactly, because it can include writes
+// that are later than m.Time.
+func (m Moment) DescribeRollback(now time.Time) string {
+	undone := fmt.Sprintf("writes after revision %d are undone", m.Revision)
+	if m.Time.Equal(unknownTime) {
+		return undone
+	}
+	return fmt.Sprintf("writes up to %s are kept, and %s", formatClock(m.Time, now), undone)
+}
+
+// formatClock is like [formatTime], but omits the date if it is today's in UTC.
+func formatClock(at, now time.Time) string {
+	return strings.TrimPrefix(formatTime(at), now.UTC().Format(time.DateOnly)+" ")
 }
 
 // snapshotTime returns a time up to which the backup includes every write. The result is never in the future.

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -13,15 +15,18 @@ import (
 
 // OpenRisks returns the risks that the user has not accepted yet, and the command-line flags that accept them.
 func (p *Plan) OpenRisks() (risks []string, flags string) {
-	for _, u := range filter(p.Abandoned, func(u *Unreachable) bool { return !p.view.isDeclaredGone(u) }) {
-		risks = append(risks, u.Label()+" is unreachable and may have newer data")
+	open := filter(p.Abandoned, func(u *Unreachable) bool { return !p.view.isDeclaredGone(u) })
+	if len(open) > 0 {
+		risks = append(risks, labels(open)+english.PluralWord(len(open), " is", " are")+" unreachable and may have newer data")
+	}
+	for _, u := range open {
 		flags += " --gone " + text.Quote(u.Label())
 	}
 
 	accepted := p.view.LoseAfter
 	isUnanswered := accepted.IsZero() && !p.view.GoesBack() // requesting a rollback implies accepting its loss
 	if p.Loss != nil && (isUnanswered || p.Loss.Time.Before(accepted)) {
-		risks = append(risks, "writes after "+p.Loss.String()+" may be lost")
+		risks = append(risks, p.Loss.DescribeLoss(p.view.Began))
 		flags += " --lose-after " + p.Loss.Time.UTC().Format(time.RFC3339)
 	}
 

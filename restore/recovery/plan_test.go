@@ -250,11 +250,11 @@ func TestPartialSalvageIsOfferedBesideTheBackup(t *testing.T) {
 func TestDamagedDataAreSalvaged(t *testing.T) {
 	for want, result := range map[string]Salvage{
 		"every acknowledged write from m1, m2.*restore salvaged.db [^(]*$": {Verdict: salvage.Complete, Revision: 600},
-		"restore backup .*writes after revision 500":                       {Verdict: salvage.Prefix, Revision: 450},
+		"restore backup .*writes after .* .revision 500. may":              {Verdict: salvage.Prefix, Revision: 450},
 		"Cannot recover a complete, consistent state.*restore backup ":     {Err: fail.ErrVerification},
 		"^salvage on m1: no room":                                          {Err: errors.New("no room")},
 
-		"restore salvaged.db .*writes after revision 550 .which has all writes up to 2026-02-02": {Verdict: salvage.Prefix, Revision: 550},
+		"restore salvaged.db .*writes after 2026-02-02 00:00:00 UTC .revision 550. may be lost": {Verdict: salvage.Prefix, Revision: 550},
 	} {
 		v := world("whole damaged off, whole off, empty")
 		due := v.SalvageDue()

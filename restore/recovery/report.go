@@ -88,10 +88,18 @@ func (v *View) Faults() (all []error) {
 		all = append(all, errors.New("not all members were compared with each other: no host gets an answer at all their client URLs"))
 	}
 
-	for _, u := range v.shownUnreachable() {
-		if !v.isGivenUp(u) {
-			all = append(all, fmt.Errorf("%s: no login: %w", u.Label(), u.Err))
+	return append(all, v.loginFaults()...)
+}
+
+// loginFaults returns an error for each host without a login. If several hosts need the same advice, only the last of them has it.
+func (v *View) loginFaults() (all []error) {
+	hosts := filter(v.shownUnreachable(), func(u *Unreachable) bool { return !v.isGivenUp(u) })
+	for i, u := range hosts {
+		err := fmt.Errorf("%s: no login: %s", u.Label(), u.Err.Error()) // without the hint of u.Err
+		if hint := u.loginHint(); !hint.IsZero() && !slices.ContainsFunc(hosts[i+1:], u.needsSameAdvice) {
+			err = fail.WithHint(err, "%s", hint)
 		}
+		all = append(all, err)
 	}
 	return all
 }
@@ -181,7 +189,7 @@ func (v *View) Diagnosis() string {
 	case s.mode == modeSalvage && v.Salvage.isComplete():
 		return fmt.Sprintf("The data is damaged, but a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.mode == modeSalvage:
-		return fmt.Sprintf("Too few members have intact data to form a majority. The remaining data is on %s.", names(s.hosts)) + store
+		return fmt.Sprintf("Too few members have intact data for a majority. The remaining data is on %s.", names(s.hosts)) + store
 	case len(s.hosts) > 0 && v.Salvage.Err != nil:
 		return fmt.Sprintf("Cannot recover a complete, consistent state from %s. The store has %s.", names(s.hosts), v.Stored())
 	case len(s.hosts) > 0:

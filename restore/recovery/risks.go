@@ -37,6 +37,18 @@ func (v *View) end(s *source) Moment {
 	return end
 }
 
+// DescribeAbandoned returns one warning for all hosts in [Plan.Abandoned], or "" if the plan abandons no host.
+func (p *Plan) DescribeAbandoned() string {
+	const warning = " treated as permanently lost. Never start etcd there with the existing data, even though that data may be newer."
+	switch len(p.Abandoned) {
+	case 0:
+		return ""
+	case 1:
+		return "Host " + labels(p.Abandoned) + " is" + warning
+	}
+	return "Hosts " + labels(p.Abandoned) + " are" + warning
+}
+
 // Overwritten returns a warning for each host that has intact etcd data, but will join the cluster as a new member. The
 // join sets that data aside. The host's data has diverged from the cluster's data, so comparing their revisions cannot
 // show whether writes will be lost.

@@ -229,8 +229,8 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 	if len(v.Services().Missing) == 0 {
 		t.Error("the missing service is not reported")
 	}
-	if got := fmt.Sprintln(v.Diagnosis(), v.Loss()); got != "The cluster serves, with 2 voters. "+
-		"revision 500 (which has all writes up to 2026-02-02 00:00:00 UTC)\n" {
+	if got := fmt.Sprintln(v.Diagnosis(), v.Loss().DescribeLoss(v.Began)); got != "The cluster serves, with 2 voters. "+
+		"writes after 2026-02-02 00:00:00 UTC (revision 500) may be lost\n" {
 		t.Error(got)
 	}
 }

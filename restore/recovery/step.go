@@ -96,7 +96,18 @@ func newStep(k Kind, on []*Host, commands func(*Host) []remote.Command) *Step {
 }
 
 // Label returns the step's hosts and action, such as "cp1, cp2: stop etcd".
-func (s *Step) Label() string { return names(s.On) + ": " + string(s.Kind) }
+func (s *Step) Label() string { return s.Hosts() + ": " + string(s.Kind) }
+
+// Hosts returns the names of the step's hosts, such as "cp1, cp2".
+func (s *Step) Hosts() string { return names(s.On) }
+
+// Action returns what the step does. For a restore, it includes the source of the data.
+func (s *Step) Action() string {
+	if s.From == "" {
+		return string(s.Kind)
+	}
+	return string(s.Kind) + " from " + s.From
+}
 
 // NeedsStore reports whether the commands need the store and its keys.
 func (k Kind) NeedsStore() bool {

@@ -2,11 +2,13 @@ package recovery
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -24,6 +26,22 @@ type Unreachable struct {
 
 // Label returns the name of the host's member, or else the host's address.
 func (u *Unreachable) Label() string { return cmp.Or(u.name, u.Addresses[0]) }
+
+// loginHint returns the advice for the failed login. Advice on users and keys cannot help unless an sshd answers.
+func (u *Unreachable) loginHint() advice.Hint {
+	if errors.Is(u.Err, remote.ErrNoSession) && !u.Refuses {
+		return advice.Prose("if a host has another ssh port, name it as --hosts HOST:PORT")
+	}
+	return fail.Hint(u.Err)
+}
+
+// needsSameAdvice reports whether the advice for the login to another host also applies to u.
+func (u *Unreachable) needsSameAdvice(other *Unreachable) bool {
+	if errors.Is(u.Err, remote.ErrNoSession) && errors.Is(other.Err, remote.ErrNoSession) {
+		return u.Refuses == other.Refuses // the hints differ only in the host that they name
+	}
+	return u.loginHint().Text == other.loginHint().Text
+}
 
 // describeUnreachable merges the entries of v.Unreachable that refer to the same host, and adds the results of probing its etcd.
 func (v *View) describeUnreachable() {

@@ -94,12 +94,15 @@ var (
 	// spelled hides digits from the pattern number.
 	spelled = strings.NewReplacer("0", "zero", "1", "one", "2", "two", "3", "three", "4", "four", "5", "five")
 	ruler   = regexp.MustCompile(`-{3,}`)
+	// A loss has a date only if midnight has passed since.
+	lossDate = regexp.MustCompile(`(Writes after) \d{4}-\d\d-\d\d`)
 )
 
 // normalize returns the words of a text, each between two spaces of its own, with # for each number.
 func normalize(text string) string {
 	text = elapsed.ReplaceAllString(progressLine.ReplaceAllString(text, ""), "")
 	text = strings.Join(strings.Fields(ruler.ReplaceAllString(text, "---")), " ")
+	text = lossDate.ReplaceAllString(text, "$1")
 	text = quorum.ReplaceAllStringFunc(text, spelled.Replace)
 	text = number.ReplaceAllString(backupID.ReplaceAllString(text, "0"), "#")
 	return " " + strings.ReplaceAll(text, " ", "  ") + " "

@@ -156,12 +156,17 @@ func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error
 // announce reports what a host is doing, until the returned function is called.
 func (f *Fleet) announce(host, what string) (done func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
+	var announcing sync.WaitGroup
+	announcing.Go(func() {
 		for timer.Sleep(ctx, time.Second) == nil {
 			f.Progress(host, what)
 		}
-	}()
-	return cancel
+	})
+
+	return func() {
+		cancel()
+		announcing.Wait() // a late report could overwrite the question on a terminal
+	}
 }
 
 // withAddresses returns the names of a host plus the IP addresses of its first name, so that duplicates can be detected.

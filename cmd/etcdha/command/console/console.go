@@ -67,7 +67,6 @@ func barProgress(what string) func(done, total int64) {
 // Waiting shows a status text until the returned function is called. On a terminal, it updates one line with the elapsed time.
 // Otherwise, it logs periodically.
 func (c *Console) Waiting(state func() string) (stop func()) {
-	const clearLine = "\r\x1b[K"
 	ctx, cancel := context.WithCancel(context.Background())
 	var showing sync.WaitGroup
 	showing.Go(func() {

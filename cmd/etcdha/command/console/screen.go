@@ -34,6 +34,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	}
 	shown := s.render(string(p), width)
 
+	ClearStatus()
 	if s.held != nil {
 		s.held.add(s.Writer, []byte(shown))
 	} else if _, err := io.WriteString(s.Writer, shown); err != nil {

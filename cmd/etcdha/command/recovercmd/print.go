@@ -13,7 +13,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -96,9 +95,8 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	for _, line := range slices.Concat(v.ChangedMembers(), v.PromotedLearners(), plan.Overwritten()) {
 		console.Printf(c.Stdout, "%s\n", line)
 	}
-	for _, u := range plan.Abandoned {
-		console.Printf(c.Stdout,
-			"Host %s is treated as permanently lost. Never start its etcd with its existing data, even though that data may be newer.\n", u.Label())
+	if warning := plan.DescribeAbandoned(); warning != "" {
+		console.Printf(c.Stdout, "%s\n", warning)
 	}
 	printLoss(c, plan.Loss, v.GoesBack())
 }
@@ -122,50 +120,6 @@ func printMissingKeys(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
 	}
 }
 
-// printSteps prints one line for each step. A dry run adds the commands.
-func printSteps(c *cmdline.Call, steps []*recovery.Step) {
-	for i, step := range steps {
-		if i == 0 || c.DryRun {
-			fmt.Fprintln(c.Stdout)
-		}
-
-		label := step.Label()
-		if step.From != "" {
-			label += " from " + step.From
-		}
-
-		console.Printf(c.Stdout, "On %s\n", label)
-		if c.DryRun {
-			printCommands(c, step)
-		}
-	}
-}
-
-// printCommands prints the commands of a step. Hosts with identical commands are grouped together.
-func printCommands(c *cmdline.Call, step *recovery.Step) {
-	hosts := make(map[string][]string)
-	var scripts []string
-	for _, h := range step.On {
-		var commands []string
-		for _, command := range step.Commands(h) {
-			commands = append(commands, command.String())
-		}
-
-		script := shell.Block(commands...)
-		hosts[script] = append(hosts[script], h.Name)
-		if len(hosts[script]) == 1 {
-			scripts = append(scripts, script)
-		}
-	}
-
-	for _, script := range scripts {
-		if len(scripts) > 1 {
-			console.Printf(c.Stdout, "  %s:\n", strings.Join(hosts[script], ", "))
-		}
-		fmt.Fprint(console.Verbatim(c.Stdout), script)
-	}
-}
-
 func (r *result) reportEndpoint(c *cmdline.Call, e recovery.Endpoint) {
 	if e.State != recovery.NoEndpoint {
 		r.Endpoint = &endpointResult{Address: e.Address, Serves: e.IsFine(), Detail: e.String()}
@@ -174,13 +128,15 @@ func (r *result) reportEndpoint(c *cmdline.Call, e recovery.Endpoint) {
 }
 
 func printLoss(c *cmdline.Call, after *recovery.Moment, isRollback bool) {
-	switch {
-	case after == nil:
-	case isRollback:
-		console.Printf(c.Stdout, "Writes after %s are undone.\n", after.String())
-	default:
-		console.Printf(c.Stdout, "Writes after %s may be lost.\n", after.String())
+	if after == nil {
+		return
 	}
+
+	loss := after.DescribeLoss(cmdline.Now())
+	if isRollback {
+		loss = after.DescribeRollback(cmdline.Now())
+	}
+	console.Printf(c.Stdout, "%s%s.\n", strings.ToUpper(loss[:1]), loss[1:])
 }
 
 // progress prints what the hosts are doing, and the outcome of each step.
@@ -213,7 +169,24 @@ type shownLine struct {
 // quietTime is the minimum interval between progress lines of a host. Steps shorter than this print no progress.
 const quietTime = 3 * time.Second
 
+// report shows what a host is doing. On a terminal, the next output erases that line.
 func (p *progress) report(host, line string) {
+	if !p.call.Bars {
+		p.print(host, line)
+	} else if p.isDue(host, line) {
+		console.ShowStatus(p.call.Stderr, "  "+host+": "+line)
+	}
+}
+
+// print prints a line about a host that stays on the screen.
+func (p *progress) print(host, line string) {
+	if p.isDue(host, line) {
+		console.Printf(p.call.Stderr, "        %s\n", console.Paint(p.call.Stderr, console.Faint, text.Line(host+": "+line)))
+	}
+}
+
+// isDue reports whether it is time to show a line about a host. If so, it records the line as shown.
+func (p *progress) isDue(host, line string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -223,8 +196,9 @@ func (p *progress) report(host, line string) {
 		p.shown[host] = shownLine{at: now}
 	case now.Sub(last.at) >= console.RepeatAfter, now.Sub(last.at) >= quietTime && line != last.text:
 		p.shown[host] = shownLine{line, now}
-		console.Printf(p.call.Stderr, "        %s\n", console.Paint(p.call.Stderr, console.Faint, text.Line(host+": "+line)))
+		return true
 	}
+	return false
 }
 
 func (p *progress) reportWait(step *recovery.Step, limit time.Duration) {
@@ -235,10 +209,16 @@ func (p *progress) reportWait(step *recovery.Step, limit time.Duration) {
 
 	for _, h := range step.On {
 		wait := fmt.Sprintf("%s, for at most %s", step.Kind, limit)
+		explained := wait
 		if causes := step.Causes(h); len(causes) > 0 {
-			wait = timer.Reason(wait, strings.Join(causes, "; "), cmdline.Now().Sub(p.waitingSince))
+			explained = timer.Reason(wait, strings.Join(causes, "; "), cmdline.Now().Sub(p.waitingSince))
 		}
-		p.report(h.Name, wait)
+
+		if explained == wait {
+			p.report(h.Name, wait)
+		} else {
+			p.print(h.Name, explained) // the user may have to act on the cause, so it must stay readable
+		}
 	}
 }
 

@@ -181,6 +181,8 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, hosts *fleet.Fleet) error {
 	p := &progress{call: c, result: &o.result, began: cmdline.Now(), shown: make(map[string]shownLine)}
 	hosts.Progress = p.report
+	defer console.ClearStatus()
+
 	if err := hosts.Connect(ctx, cmdline.SplitLists(o.hosts.Value()...)); err != nil {
 		return err
 	}
