@@ -116,7 +116,7 @@ func sound(t *testing.T) *observation {
 		{"m3", 5 * time.Millisecond, 0},
 	}
 	o.stores = []store{bucket(status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Rehearsed})}
-	o.stores[0].lastDryRun = status.Record{Passed: true, Finished: now.Add(-9 * day)}
+	o.stores[0].lastRecovery = status.Record{Passed: true, Finished: now.Add(-9 * day)}
 	o.stores[0].decryption = &decryption{recipients: []string{"SHA256:1"}, decrypted: true}
 	o.stores[0].hasKeys = true
 	o.stores[0].lock = "COMPLIANCE until 2027-01-20T01:00:00Z"
@@ -737,7 +737,7 @@ var troubles = []trouble{
 			thisHost: node{name: "cp-1", addresses: []string{"192.0.2.1"}}, stores: o.stores,
 			missing: map[part]string{kubernetes: "the Kubernetes API: read /api/v1/nodes with admin.conf: 403 Forbidden"}}
 	}},
-	{"nobody has tried a recovery for long", func(_ *testing.T, o *observation) { o.stores[0].lastDryRun.Finished = o.at.Add(-101 * day) }},
+	{"nobody has tried a recovery for long", func(_ *testing.T, o *observation) { o.stores[0].lastRecovery.Finished = o.at.Add(-101 * day) }},
 	{"nothing is known of etcd", func(_ *testing.T, o *observation) {
 		o.etcd, o.etcdPorts, o.missing[etcdMembers] = nil, nil, "etcd's client URLs: pass --endpoints"
 	}},

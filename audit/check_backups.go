@@ -36,7 +36,7 @@ var backupChecks = []Check{
 		Title: "the newest rehearsed (test-restored) backup is at most 32 days old, or as recent as the daemon's schedule requires",
 		Why:   "Only a restore proves that a backup can be restored, and shows how long it takes."},
 	{ID: "recovery-tried", Topic: topicBackups, judge: judgeTried,
-		Title: "etcdha recover --dry-run has succeeded in the last 100 days",
+		Title: "etcdha recover has restored the cluster, or has passed a dry run, in the last 100 days",
 		Why:   "During an outage, a failing ssh login or a missing private key can cost hours."},
 	{ID: "backup-elsewhere", Topic: topicBackups, judge: judgeElsewhere,
 		Title: "there are backups outside of this host",
@@ -59,7 +59,7 @@ var backupChecks = []Check{
 			"and certificates and tokens are invalid. The files in a backup are listed by etcdha restore files."},
 }
 
-// Age limits for the newest verified backup, the newest rehearsed backup and the last recovery dry run. The first two
+// Age limits for the newest verified backup, the newest rehearsed backup and the last recovery or its dry run. The first two
 // allow for a weekly verification and a monthly rehearsal of a backup that is up to a day old.
 const (
 	verifiedLimit  = 8 * day
@@ -203,17 +203,17 @@ func judgeTried(o *observation, r *Result) {
 
 	var last time.Time
 	for _, s := range o.stores {
-		if s.lastDryRun.Passed && s.lastDryRun.Finished.After(last) {
-			last = s.lastDryRun.Finished
+		if s.lastRecovery.Passed && s.lastRecovery.Finished.After(last) {
+			last = s.lastRecovery.Finished
 		}
 	}
 
 	remedy := advice.Command("etcdha recover --dry-run").Hint()
 	switch {
 	case last.IsZero():
-		r.warn(remedy, "nobody has tested whether the control plane can be recovered")
+		r.warn(remedy, "no recovery or recovery test with these backups is on record")
 	case o.at.Sub(last) > triedLimit:
-		r.warn(remedy, "recovery was last tested %s ago", status.Age(o.at.Sub(last)))
+		r.warn(remedy, "a recovery was last run or tested %s ago", status.Age(o.at.Sub(last)))
 	}
 }
 

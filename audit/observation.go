@@ -253,17 +253,17 @@ type port struct {
 // store describes a backup store and its newest backup.
 type store struct {
 	status.Store
-	directory  bool          // true if the store is a directory on this host
-	mounted    bool          // true if the directory is mounted from another host
-	volume     bool          // true if the directory is on a local file system other than /
-	decryption *decryption   // nil if the newest backup is not encrypted
-	hasKeys    bool          // true if a backup includes the keys of the control plane
-	lock       string        // how the newest backup is locked against deletion; "" if no lock was found
-	lockErr    error         // error from reading the lock status
-	pruner     string        // the daemon that both takes and deletes backups; "" if none is known
-	lastSave   status.Record // the last run of the snapshot job; zero if unknown
-	hasFiles   bool          // true if a backup includes host files, with or without the keys
-	lastDryRun status.Record // the last run of etcdha recover --dry-run; zero if unknown
+	directory    bool          // true if the store is a directory on this host
+	mounted      bool          // true if the directory is mounted from another host
+	volume       bool          // true if the directory is on a local file system other than /
+	decryption   *decryption   // nil if the newest backup is not encrypted
+	hasKeys      bool          // true if a backup includes the keys of the control plane
+	lock         string        // how the newest backup is locked against deletion; "" if no lock was found
+	lockErr      error         // error from reading the lock status
+	pruner       string        // the daemon that both takes and deletes backups; "" if none is known
+	lastSave     status.Record // the last run of the snapshot job; zero if unknown
+	hasFiles     bool          // true if a backup includes host files, with or without the keys
+	lastRecovery status.Record // the last successful run of etcdha recover, real or dry; zero if unknown
 }
 
 func (s store) lostWithHost() bool { return s.directory && !s.mounted }

@@ -98,9 +98,9 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	seen.inDatabase = newDatabase(backups, newest)
 	seen.lock, seen.lockErr = c.Locked(ctx, newest)
 	seen.lastSave = lastRun(ctx, c, own, jobname.Snapshot)
-	// The records of "etcdha recover --dry-run" identify the cluster only by its name. Pass an empty Ownership, so that
+	// The records of "etcdha recover" identify the cluster only by its name. Pass an empty Ownership, so that
 	// they are not filtered by the cluster that wrote them.
-	seen.lastDryRun = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried)
+	seen.lastRecovery = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried)
 	seen.pruner = pruner(seen.lastSave, lastRun(ctx, c, own, jobname.Prune))
 	seen.decryption = checkDecryption(ctx, c, newest, backups, seen.Backups)
 	return seen, nil

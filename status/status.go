@@ -368,7 +368,7 @@ type Emergency struct {
 	Backup string // ID of the latest emergency backup; empty if none was saved yet
 }
 
-// RecoveryTried is the job name in a [Record] that describes a run of "etcdha recover --dry-run".
+// RecoveryTried is the job name in a [Record] that describes a successful run of "etcdha recover", real or dry.
 const RecoveryTried jobname.Name = "recovery"
 
 // Record describes one run of a job. Records are stored next to the backups.

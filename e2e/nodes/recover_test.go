@@ -43,7 +43,7 @@ type recovery struct {
 
 // onAGoodDay tries the recovery, which the audit asks for.
 func (r *recovery) onAGoodDay() {
-	const audit = "etcdha audit --only=recovery-tried --all --store=" + store + " | grep 'nobody has tested'"
+	const audit = "etcdha audit --only=recovery-tried --all --store=" + store + " | grep 'no recovery or recovery test'"
 	r.cp1.must(audit)
 	w3 := r.members[2]
 	w3.powerOff()

@@ -256,6 +256,18 @@ func (v *View) hasRestoredBackup() bool {
 // HasSaved reports whether this run has taken a backup of the recovered cluster.
 func (v *View) HasSaved() bool { return v.hasDone(Save) }
 
+// ProvesRecovery reports whether this run has shown what a dry run on a healthy cluster checks: the hosts can fetch and decrypt
+// a backup from the store. The cluster must have been restored, and must have passed the comparison with that backup.
+// Call it only when no step is left.
+func (v *View) ProvesRecovery() bool {
+	if !v.hasDone(Compare) || v.Backup == nil || v.hasFile() {
+		return false
+	}
+
+	wasRead := v.Backup.Opens && v.Backup.Content != nil && v.Backup.ContentErr == nil // a salvage works without the backup's key
+	return wasRead && len(v.Readers()) > 0 && len(v.LeftOut()) == 0
+}
+
 // OldData returns the directories that were set aside, as HOST:PATH.
 func (v *View) OldData() (all []string) {
 	for _, h := range v.Hosts {

@@ -116,3 +116,34 @@ func TestARepeatedRecoveryKnowsTheLostHostsOnlyAfterTheRestore(t *testing.T) {
 		expect.Omits(t, fmt.Sprint(v.Tasks()), "is back")
 	}
 }
+
+func TestOnlyARestoreWithAReadableBackupProvesARecovery(t *testing.T) {
+	for name, c := range map[string]struct {
+		hosts  string
+		change func(*View)
+		want   bool
+	}{
+		"all data is lost":          {"empty off, empty off", func(*View) {}, true},
+		"a salvage":                 {"whole off, empty off, empty off", func(*View) {}, true},
+		"a salvage without the key": {"whole off, empty off, empty off", func(v *View) { v.Backup.Opens = false }, false},
+		"a file":                    {"empty off", func(v *View) { v.Backup.IsFile = true }, false},
+		"one member is replaced":    {"whole, whole, empty", func(*View) {}, false},
+		"the members only start":    {"whole off, whole off", func(*View) {}, false},
+	} {
+		m := &model{view: world(c.hosts), during: func(*Step, *Host) error { return nil }}
+		c.change(m.view)
+
+		v, err := m.recover(t.Context())
+		expect.NoError(t, err)
+		expect.Equal(t, name, v.ProvesRecovery(), c.want)
+	}
+}
+
+func TestAFailedComparisonProvesNoRecovery(t *testing.T) {
+	m := interruptedAfterRestore(t)
+	m.during = func(s *Step, _ *Host) error { return map[Kind]error{Compare: errors.New("keys are missing")}[s.Kind] }
+
+	v, err := m.recover(t.Context())
+	expect.NoError(t, err)
+	expect.Equal(t, "proves a recovery", v.ProvesRecovery(), false)
+}

@@ -68,7 +68,7 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	return context.Cause(ctx)
 }
 
-// RecordTried writes a record to one of the stores, which says that a dry run of the recovery has succeeded.
+// RecordTried writes a record to one of the stores, which says that a recovery or its dry run has succeeded.
 func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
 	_, err := f.write(ctx, etcdha(time.Minute, "recover", "look", "--tried"), on, nil)
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -53,7 +54,14 @@ type observeOptions struct {
 	store     option.Store
 }
 
-// recordTried records in the store that a recovery check has passed. "etcdha audit" reads this record.
+// recordSuccess has a host record in the store that a recovery or its dry run has succeeded. A failure is only a warning.
+func recordSuccess(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) {
+	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
+		c.Log.Warn("cannot record the result in the store, so etcdha audit will not know that a recovery works", "error", err)
+	}
+}
+
+// recordTried records in the store that a recovery or its dry run has succeeded. "etcdha audit" reads this record.
 func recordTried(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	stores, err := o.OpenAll(ctx, c, 0)
 	if err != nil {

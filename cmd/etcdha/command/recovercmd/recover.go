@@ -222,6 +222,10 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet, p *progress) error {
 	v, err := r.Run(ctx)
 	if err == nil {
+		if v.ProvesRecovery() {
+			recordSuccess(ctx, c, v, hosts)
+		}
+
 		endpoint := r.AwaitEndpoint(ctx, v)
 		o.result.setEnd(v, p.hadWork)
 		o.printEnd(ctx, v, hosts, p, endpoint)
@@ -385,9 +389,7 @@ func (o *recoverOptions) runDry(ctx context.Context, c *cmdline.Call, r *recover
 
 	console.Printf(c.Stdout, "If all disks were lost now, %s would be restored.\n", v.Stored())
 	printMissingKeys(c, v, new(recovery.Plan))
-	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
-		c.Log.Warn("cannot record the result in the store, so etcdha audit will not know that this check passed", "error", err)
-	}
+	recordSuccess(ctx, c, v, hosts)
 	return nil
 }
 
