@@ -75,7 +75,7 @@ func everything(t *testing.T) *world {
 	return w
 }
 
-// docs/metrics.md has exactly these metrics, with their help.
+// docs/metrics.md has exactly these metrics, with their labels. It gives their types by a rule.
 func TestTheDocumentation(t *testing.T) {
 	data, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
@@ -88,17 +88,25 @@ func TestTheDocumentation(t *testing.T) {
 		if len(f.labels) > 0 {
 			name += "{" + strings.Join(f.labels, ",") + "}"
 		}
-		want = append(want, fmt.Sprintf("| `%s` | %s | %s |", name, f.typeName(), f.help))
+		want = append(want, fmt.Sprintf("- `%s`", name))
+
+		documentedType := "gauge"
+		if strings.HasSuffix(f.name, "_total") {
+			documentedType = "counter"
+		}
+		if f.typeName() != documentedType {
+			t.Errorf("%s is a %s, but docs/metrics.md says that such a name is a %s", f.name, f.typeName(), documentedType)
+		}
 	}
 
 	for line := range strings.Lines(string(data)) {
-		if strings.HasPrefix(line, "| `etcdha_") && !strings.HasPrefix(line, "| `etcdha_standby_") { // those are of restore follow
+		if strings.HasPrefix(line, "- `etcdha_") && !strings.HasPrefix(line, "- `etcdha_standby_") { // those are of restore follow
 			got = append(got, strings.TrimSpace(line))
 		}
 	}
 
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("rows of docs/metrics.md (-want +got):\n%s", diff)
+		t.Errorf("metrics of docs/metrics.md (-want +got):\n%s", diff)
 	}
 }
 

@@ -1,4 +1,4 @@
-# Alerts for etcdha daemon. docs/metrics.md explains the metrics.
+# Alerts for etcdha daemon. docs/metrics.md lists the metrics.
 #
 # All instances export the metrics of the same clusters. Each rule therefore aggregates over the instances and uses
 # the best value, so that a problem raises one alert.

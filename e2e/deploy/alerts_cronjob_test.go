@@ -310,8 +310,8 @@ func TestChartRulesForCronJobs_long(t *testing.T) {
 	expect.NoError(t, err)
 
 	for _, rule := range rulesIn(t, file) {
-		if row := "| `" + rule.Alert + "` | " + rule.Labels["severity"] + " | "; !strings.Contains(string(page), row) {
-			t.Errorf("docs/kubernetes.md has no row %q", row)
+		if alert := "`" + rule.Alert + "` (" + rule.Labels["severity"] + ")"; !strings.Contains(string(page), alert) {
+			t.Errorf("docs/kubernetes.md does not mention %q", alert)
 		}
 	}
 }

@@ -130,7 +130,7 @@ func TestAlertsUseExistingMetrics(t *testing.T) {
 			t.Errorf("%s uses no metric", r.Alert)
 		}
 		for _, name := range append(used, metric.FindAllString(r.Annotations["description"], -1)...) {
-			if !strings.Contains(documented, "| `"+name+"{") && !strings.Contains(documented, "| `"+name+"` |") {
+			if !strings.Contains(documented, "- `"+name+"{") && !strings.Contains(documented, "- `"+name+"`\n") {
 				t.Errorf("%s uses %s, which does not exist", r.Alert, name)
 			}
 		}

@@ -1,11 +1,11 @@
 # `etcdha daemon manifest` and `etcdha cronjob manifest` print the objects of this chart.
-# docs/kubernetes.md gives the reasons for the settings of the objects.
+# Comments in the objects give the reasons for their settings. docs/kubernetes.md shows how to install them.
 
 # The configuration: a map, or the text of a file:
 #   helm install etcdha deploy/helm/etcdha -n kube-system --set-file config=etcdha.yaml ...
 # It becomes a ConfigMap and must not contain secrets. ${VARIABLE} is key VARIABLE of the
 # Secret NAME-env, and the file secrets/S/K is key K of the Secret S. docs/daemon-config.md
-# explains every key.
+# explains every key. In a map, quote strings such as no, which Helm would read as booleans.
 config: {}
 
 # Name of your own ConfigMap with the configuration in its key config.yaml. Set config as well: the chart needs it to
@@ -58,6 +58,8 @@ seLinuxType: spc_t
 dbSizeGiB: 2
 
 # Requests and limits of the containers. The chart sets those of cpu and of memory unless you name that resource here.
+# It sets no CPU limit, because throttling would prolong each snapshot and its load on etcd. If you set a limit but no request, the pod
+# requests the whole limit, and stays Pending until a node has room.
 resources: {}
 
 # Fields that replace those of the pods' securityContext, such as {runAsUser: 1000, fsGroup: 1000}. null removes a field. By default,
@@ -94,6 +96,7 @@ serviceAccount:
 extraEnv: []
 
 # Priority of the pods when the cluster has no free capacity. "": the default of the cluster.
+# Change it if a ResourceQuota forbids this class.
 priorityClassName: system-cluster-critical
 
 # Adds a Service and a ServiceMonitor for the Prometheus operator. server.listen in the

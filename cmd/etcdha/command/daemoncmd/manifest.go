@@ -46,7 +46,7 @@ func daemonManifestCommand() *cli.Command {
 		Description: `The command installs nothing and prints no secrets. The configuration becomes a ConfigMap.
 The files that it refers to are mounted from Secrets or from the node. The commands that
 create the Secrets are printed first, on stderr and as a comment. docs/kubernetes.md
-explains where files have to be, and the reasons for the settings.`,
+explains where files have to be.`,
 		Flags: append(o.flags(),
 			&cli.StringFlag{
 				Name:        "kind",

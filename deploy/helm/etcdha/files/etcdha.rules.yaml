@@ -1,5 +1,5 @@
 # Made from deploy/prometheus/etcdha.rules.yaml by: go test ./cronjobs/manifest -args -update
-# Alerts for etcdha daemon. docs/metrics.md explains the metrics.
+# Alerts for etcdha daemon. docs/metrics.md lists the metrics.
 #
 # All instances export the metrics of the same clusters. Each rule therefore aggregates over the instances and uses
 # the best value, so that a problem raises one alert.

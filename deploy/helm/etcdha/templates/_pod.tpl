@@ -1,6 +1,6 @@
 {{/*
 The specification of a pod, of (dict "root" $ "needs" $needs "pinned" bool "args" list "memory" (dict "request" MiB "limit" MiB)),
-and optionally "ports" and "probes" of the container, and "token" for a pod that uses the Kubernetes API. docs/kubernetes.md gives the reasons for the settings.
+and optionally "ports" and "probes" of the container, and "token" for a pod that uses the Kubernetes API.
 */}}
 {{- define "etcdha.pod" -}}
 {{- $needs := .needs -}}{{- $values := .root.Values -}}
