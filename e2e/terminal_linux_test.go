@@ -18,9 +18,6 @@ import (
 
 const terminalWidth = 60
 
-// overwritten matches progress that the terminal no longer shows.
-var overwritten = regexp.MustCompile(`.*\r(\x1b\[K)?`)
-
 func TestTerminalWrapsOnlyProse(t *testing.T) {
 	t.Parallel()
 	cluster, dir := e2etest.StartCluster(t, "37", 1), t.TempDir()
@@ -101,5 +98,5 @@ func onTerminal(t *testing.T, args ...string) string {
 	expect.NoError(t, tty.Close())
 	shown, _ := io.ReadAll(screen) // ends with EIO when the command exits
 	_ = cmd.Wait()                 // the callers check the text
-	return overwritten.ReplaceAllString(strings.ReplaceAll(string(shown), "\r\n", "\n"), "")
+	return e2etest.Screen(string(shown))
 }

@@ -28,7 +28,7 @@ func TestReadme_long(t *testing.T) {
 	s.finish()
 }
 
-// TestReadme_long types every example that names it. Two stories of e2e/nodes type the others.
+// TestReadme_long types every example that names it. Stories of e2e/nodes type the others.
 func TestEveryLineOfTheReadmeIsRun(t *testing.T) {
 	blocks, err := manual.Read("README.md")
 	expect.NoError(t, err)
@@ -40,7 +40,7 @@ func TestEveryLineOfTheReadmeIsRun(t *testing.T) {
 			onNodes[b.Test] += len(b.Examples())
 		}
 	}
-	if want := map[string]int{"TestPods": 2, "TestOneLineChanges": 1}; !maps.Equal(onNodes, want) {
+	if want := map[string]int{"TestReadmeOnNodes": 5, "TestPods": 2, "TestOneLineChanges": 1}; !maps.Equal(onNodes, want) {
 		t.Errorf("the README has examples for %v, but the stories type %v", onNodes, want)
 	}
 }
