@@ -81,19 +81,15 @@ type change struct {
 	oldTime, newTime time.Time
 }
 
-// planJoin returns the file changes that are needed to install the bundle. The configuration file comes last, so that
-// it never refers to a file that has not been written yet.
+// planJoin returns the file changes that are needed to install the bundle, in the order of [inSafeOrder].
 func (s *Installer) planJoin(ctx context.Context, in *Bundle) (changes []change, _ error) {
 	identities, err := s.checkReplaceable(ctx, in)
 	if err != nil {
 		return nil, err
 	}
 
-	dir, configName := filepath.Split(s.Config)
-	names := slices.Sorted(maps.Keys(in.Files))
-	names = slices.DeleteFunc(names, func(name string) bool { return name == configName })
-
-	for _, name := range append(names, configName) {
+	dir := filepath.Dir(s.Config)
+	for _, name := range slices.Sorted(maps.Keys(in.Files)) {
 		path := filepath.Join(dir, name)
 		c := change{name: path, oldTime: modTime(path), newTime: in.Modified[name]}
 		c.old, err = textfile.Read(c.name)
@@ -111,7 +107,26 @@ func (s *Installer) planJoin(ctx context.Context, in *Bundle) (changes []change,
 		}
 	}
 
-	return changes, s.checkNotOlder(changes, identities)
+	return inSafeOrder(changes, s.Config), s.checkNotOlder(changes, identities)
+}
+
+// inSafeOrder returns the changes in the order in which they must be written while a daemon may take a backup.
+//
+// New files come before the configuration, so that it never refers to a missing file. Replaced files come after it, because a backup
+// encrypts the secrets to the recovery key that the configuration names. A retired recovery key must not get the new secrets.
+func inSafeOrder(changes []change, configFile string) []change {
+	var added, configuration, replaced []change
+	for _, c := range changes {
+		switch {
+		case c.name == configFile:
+			configuration = append(configuration, c)
+		case c.old == nil:
+			added = append(added, c)
+		default:
+			replaced = append(replaced, c)
+		}
+	}
+	return slices.Concat(added, configuration, replaced)
 }
 
 // checkNotOlder returns an error if a change would overwrite a newer file. This prevents an outdated host from

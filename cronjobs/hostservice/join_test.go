@@ -73,8 +73,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 
 	changes, err = send(installed{endpoint, recovery, other, ""}, first)
 	expect.NoError(t, err)
-	expect.Contains(t, string(changes[0].new), privateKeys.FindString(node.content), privateKeys.FindString(other.content))
-	expect.Equal(t, "last file", filepath.Base(changes[1].name), "config.yaml")
+	expect.Contains(t, string(changes[1].new), privateKeys.FindString(node.content), privateKeys.FindString(other.content))
 
 	in, err := first.pack(t)
 	expect.NoError(t, err)
@@ -85,6 +84,30 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 	first.node.content += recovery.content
 	_, err = first.pack(t)
 	expect.Contains(t, err, "contains the recovery key")
+}
+
+func TestANewRecoveryKeyIsInPlaceBeforeNewSecrets(t *testing.T) {
+	const endpoint = "http://etcd.invalid:2379"
+	var recovery, node, nextRecovery, nextNode key
+	for _, k := range []*key{&recovery, &node, &nextRecovery, &nextNode} {
+		made, err := newKey()
+		expect.NoError(t, err)
+		*k = made
+	}
+
+	receiver := installed{endpoint, recovery, node, ""}.create(t)
+	expect.NoError(t, os.Remove(filepath.Join(filepath.Dir(receiver.Config), retiredName)))
+	in, err := installed{endpoint, nextRecovery, nextNode, recovery.recipient}.pack(t)
+	expect.NoError(t, err)
+
+	changes, err := receiver.planJoin(t.Context(), in)
+	expect.NoError(t, err)
+
+	var order []string
+	for _, c := range changes {
+		order = append(order, filepath.Base(c.name))
+	}
+	expect.Equal(t, "the order of the files", order, []string{retiredName, "config.yaml", "node-key"})
 }
 
 // onlyProgram makes a script the only program in PATH.

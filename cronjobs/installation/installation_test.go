@@ -256,3 +256,20 @@ func TestTheNewestBackupDecidesAboutRecipients(t *testing.T) {
 		expect.Contains(t, fmt.Sprint(found.Missing, err), want)
 	}
 }
+
+func TestSecretsAreNotSealedIfTheConfigurationChangesMeanwhile(t *testing.T) {
+	h := newOldHost(t)
+	_, err := h.seal(t)
+	expect.NoError(t, err)
+	f, err := config.Read(configName, config.WithoutSecrets())
+	expect.NoError(t, err)
+
+	readAndReplaceKey := func(name string) ([]byte, error) {
+		content, err := os.ReadFile(name)
+		next := strings.ReplaceAll(string(content), h.recovery.Recipients()[0], h.site.Recipients()[0])
+		return content, errors.Join(err, os.WriteFile(name, []byte(next), 0o600))
+	}
+	_, err = sealWith(t.Context(), readAndReplaceKey, configName, f.Clusters[1], &h.recipients)
+
+	expect.Contains(t, err, "has changed while its secrets were read")
+}

@@ -1,6 +1,7 @@
 package installation
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,7 +27,14 @@ const recoveryMark = "# the recovery key, which is kept elsewhere"
 // Seal reads the configuration and secrets of a cluster, and encrypts them to the recovery key only. The recovery key
 // must be one of the backup's recipients. Seal returns nil if no recovery key is configured.
 func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.Recipients) ([]byte, error) {
-	content, err := readRegular(file)
+	return sealWith(ctx, readRegular, file, c, recipients)
+}
+
+// sealWith is [Seal] with the function that reads the configuration.
+func sealWith(
+	ctx context.Context, read func(string) ([]byte, error), file string, c config.Cluster, recipients *seal.Recipients,
+) ([]byte, error) {
+	content, err := read(file)
 	recovery := cmp.Or(c.Encryption.RecoveryRecipient, markedRecipient(string(content), c))
 	if recovery == "" || recipients == nil {
 		return nil, nil
@@ -50,6 +58,12 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 	if err != nil {
 		return nil, err
 	}
+
+	// If the configuration has changed meanwhile, the secrets may be meant for another recovery key.
+	if again, err := read(file); err != nil || !bytes.Equal(again, content) {
+		return nil, cmp.Or(err, fmt.Errorf("%s has changed while its secrets were read", file))
+	}
+
 	if c.Encryption.RecoveryRecipient == "" {
 		set(get(in.cluster(), "encryption"), "recoveryRecipient", scalar(recovery))
 	}
