@@ -81,8 +81,8 @@ func (o *observation) authorities() (all []credential) {
 // judgeAuthorities checks that no CA expires soon. It checks every copy of a CA, because one host may have an outdated
 // copy. It also works without the Kubernetes API.
 func judgeAuthorities(o *observation, r *Result) {
-	remedy := advice.Prose("kubeadm certs renew does not renew CAs. Replace the CA: " +
-		"https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/")
+	remedy := advice.Prose("kubeadm certs renew does not renew CAs. Replace etcd's CA: docs/certificates.md#replace-etcds-ca\n" +
+		"Replace another CA: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/")
 	all := o.authorities()
 
 	for _, a := range all {

@@ -3,7 +3,6 @@ package guides
 import (
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,25 +25,29 @@ func TestAnAdministratorWhoHasLeftReadsNoNewBackup(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	need.Programs(t, "age-keygen")
-	const heading = "An administrator has left"
 
 	n := newNode(t)
 	old := n.save()
-	n.prepare("mv etcdha-recovery-key.txt " + formerKeys)
-
-	oldSignKey := e2etest.ReadFile(t, filepath.Join(n.dir, "etc/secrets/etcdha/sign-key"))
-
-	successor := e2etest.AddS3User(t, n.server)
-	placeholders := []string{"=KEY", "=" + successor.AccessKey, "=SECRET", "=" + successor.SecretKey}
-	for _, step := range linkedSteps(t, heading) {
-		n.prepare(blocks(t, keysPage, step, placeholders...)[0])
-	}
-	e2etest.RemoveS3User(t, n.server, n.user)
+	n.prepare("mv etcdha-recovery-key.txt " + formerKeys + " && cp /etc/etcdha/secrets/etcdha/sign-key former-sign-key")
 
 	// Without a running daemon, status does not find the cluster safe.
-	check := blocks(t, keysPage, heading, "FILE", "etcdha-recovery-key.txt", "etcdha status", "etcdha snapshot list")
-	n.prepare(check[0])
+	successor := e2etest.AddS3User(t, n.server)
+	steps := blocks(t, keysPage, "An administrator has left", "=KEY", "="+successor.AccessKey, "=SECRET", "="+successor.SecretKey,
+		"FILE", "etcdha-recovery-key.txt", "etcdha status", "etcdha snapshot list")
+	distribute, use, check, distrust := steps[0], steps[1], steps[2], steps[3]
+
+	// The other nodes must be able to read what a node writes one round ahead of them.
+	n.prepare("cp -r /etc/etcdha behind")
+	n.prepare(distribute)
+	e2etest.RemoveS3User(t, n.server, n.user)
+	n.prepare("cp /etc/etcdha/secrets/etcdha/*Key behind/secrets/etcdha")
+	n.prepare("etcdha restore rehearse " + n.save() + " --config behind/config.yaml")
+
+	n.prepare("rm -r behind && cp -r /etc/etcdha behind")
+	n.prepare(use)
 	fresh := n.save()
+	n.prepare("etcdha restore rehearse " + fresh + " --config behind/config.yaml")
+	n.prepare(check)
 
 	credentials := n.deriveSecrets()
 	expect.Equal(t, "the credentials that the old key yields", credentials, []e2etest.S3User{n.user})
@@ -55,10 +58,21 @@ func TestAnAdministratorWhoHasLeftReadsNoNewBackup(t *testing.T) {
 	expect.Equal(t, "the old keys read a new backup", n.formerKeysRead(fresh), false)
 	expect.Equal(t, "the old keys read an old backup", n.formerKeysRead(old), true)
 	n.prepare("etcdha restore rehearse " + old)
-
-	signKey := e2etest.ReadFile(t, filepath.Join(n.dir, "etc/secrets/etcdha/sign-key"))
-	expect.Equal(t, "the signing key is the old one", slices.Equal(signKey, oldSignKey), false)
 	n.prepare("etcdha snapshot verify " + old + " --verify-key etcdha-recovery-key.txt")
+
+	// With write access to the store, the old signing key forges backups until the last step.
+	n.etcd.Put(t, "key", "forged")
+	n.prepare("etcdha snapshot save --sign-key former-sign-key")
+	ids := idsOf(n.backups())
+	forged := ids[len(ids)-1]
+	n.prepare("etcdha snapshot verify " + forged)
+
+	n.prepare(distrust)
+	for _, keys := range []string{"", " --identity etcdha-recovery-key.txt"} {
+		n.prepare("etcdha snapshot verify " + fresh + keys)
+		printed, code = n.run("etcdha snapshot verify " + forged + keys)
+		e2etest.ExpectExit(t, code, 10, printed)
+	}
 }
 
 func TestAnUnsignedSetupBeginsToSign(t *testing.T) {
@@ -100,20 +114,6 @@ func TestANewRecoveryKeyAloneLocksNobodyOut(t *testing.T) {
 	expect.Equal(t, "the old recovery key reads a new backup", n.formerKeysRead(fresh), false)
 	n.deriveSecrets()
 	expect.Equal(t, "the node key from an old backup reads a new backup", n.formerKeysRead(fresh), true)
-}
-
-// linkedSteps returns the headings to which the numbered steps under a heading of keys.md link, in the order of the steps.
-func linkedSteps(t *testing.T, heading string) (headings []string) {
-	t.Helper()
-	page := string(e2etest.ReadFile(t, filepath.Join("..", "..", keysPage)))
-	_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
-
-	for _, link := range regexp.MustCompile(`(?m)^\d\. \[.*?\]\(#([a-z-]+)\)`).FindAllStringSubmatch(section, -1) {
-		words := strings.ReplaceAll(link[1], "-", " ")
-		headings = append(headings, strings.ToUpper(words[:1])+words[1:])
-	}
-	return headings
 }
 
 // deriveSecrets opens every installation in the store that formerKeys can decrypt, as somebody with a copy of the store could.

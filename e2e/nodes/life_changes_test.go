@@ -125,9 +125,9 @@ func (l *life) changeCredentials() {
 
 func (l *life) changeKey() {
 	if l.perhaps() {
-		l.members[0].types(l.manual("keys.md", "Replace the node key")...)
-		return
+		l.members[0].types(l.manual("keys.md", "An administrator has left")[:2]...) // the two rounds
+	} else {
+		l.members[0].types(l.manual("keys.md", "Replace the recovery key")...)
 	}
-	l.members[0].types(l.manual("keys.md", "Replace the recovery key")...)
 	l.takeKeyAway()
 }

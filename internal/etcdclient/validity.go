@@ -93,7 +93,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 		}
 
 		if last.hasExpired && file.name == c.CACert {
-			last.hint = advice.Prose("kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/")
+			last.hint = advice.Prose("kubeadm does not renew CAs: see docs/certificates.md#limits")
 		}
 		if last.text == "" {
 			continue

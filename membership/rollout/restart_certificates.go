@@ -134,7 +134,8 @@ func (r *Restarts) reissue(ctx context.Context, t *hostTask, w *Work) (err error
 				"see docs/certificates.md#limits")
 		}
 		if end.Before(r.Now().AddDate(0, 11, 0)) {
-			w.warn("the CA expires on " + end.Format(time.DateOnly) + ", and the new certificates with it")
+			w.warn("the CA expires on " + end.Format(time.DateOnly) + ", and the new certificates with it: " +
+				"see docs/certificates.md#replace-etcds-ca")
 		}
 	}
 	return nil
