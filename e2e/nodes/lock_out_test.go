@@ -78,7 +78,9 @@ func replaceCA(cp1, cp2, cp3 *node) {
 // expectAccess checks whether the members accept the peer certificate in a directory of n, at the client port and at the peer port.
 func expectAccess(n *node, dir string, want bool, members ...*node) {
 	n.t.Helper()
-	curl := "curl -fsS --cacert " + etcdPKI + "/ca.crt --cert " + dir + "/peer.crt --key " + dir + "/peer.key https://"
+
+	// The peer port offers HTTP/2, but does not serve it.
+	curl := "curl -fsS --http1.1 --cacert " + etcdPKI + "/ca.crt --cert " + dir + "/peer.crt --key " + dir + "/peer.key https://"
 
 	for _, m := range members {
 		for _, port := range []string{":2379", ":2380"} {
