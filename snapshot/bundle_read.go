@@ -29,7 +29,7 @@ func (c *Catalog) LoadBundle(ctx context.Context, listed []Listing) {
 
 	err := c.loadCopies(ctx, c.withoutNewest(unread))
 	if err != nil && ctx.Err() == nil && c.Log != nil {
-		c.Log.Info("cannot read the store's metadata cache; reading each metadata file separately", "store", c.Store.String(), "error", err)
+		c.Log.Debug("cannot read the store's metadata cache; reading each metadata file separately", "store", c.Store.String(), "error", err)
 	}
 }
 

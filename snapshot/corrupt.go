@@ -37,7 +37,7 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	return slices.DeleteFunc(members, func(m *Member) bool {
 		differs := !slices.Contains(majority, m.ID)
 		if differs {
-			c.log.Warn("member not used", "member", m.String(), "reason",
+			c.log.Warn("skipping a member", "member", m.String(), "reason",
 				"a CORRUPT alarm is active, and this member's data may differ from the majority")
 		}
 		return differs
@@ -69,7 +69,7 @@ func (c *Cluster) majority(ctx context.Context) []uint64 {
 		}
 		resp, err := m.hashKV(ctx, 0, hashTimeout)
 		if err != nil {
-			c.log.Warn("member gives no hash", "member", m.String(), "error", err)
+			c.log.Warn("a member did not return the hash of its data", "member", m.String(), "error", err)
 			continue
 		}
 

@@ -221,7 +221,7 @@ func (c *Cluster) chooseCurrent(ctx context.Context) (*Member, error) {
 			return nil, err
 		}
 
-		c.log.Warn("member not used", "member", m.String(), "reason", reason)
+		c.log.Warn("skipping a member", "member", m.String(), "reason", reason)
 		refusals = append(refusals, m.String()+" "+reason)
 	}
 

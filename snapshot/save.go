@@ -314,7 +314,7 @@ func (s *save) compareLive(ctx context.Context) {
 	case s.LiveHash == LiveAuto && !isShort:
 		s.live = liveResult{NotAsked,
 			fmt.Sprintf("the comparison would stop %s from applying writes for about %.1f s", s.Member, estimate.Seconds())}
-		s.Log.Info("live check skipped", "reason", s.live.detail)
+		s.Log.Info("the snapshot was not compared with the live cluster", "reason", s.live.detail)
 	default:
 		start := s.Now()
 		s.live = compareLive(ctx, s.Member, s.verified.DB, s.verified.Report)

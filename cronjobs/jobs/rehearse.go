@@ -182,7 +182,7 @@ func (w *Worker) keepLogs(store string, logs []string) {
 		if err := os.Rename(name, kept); err != nil {
 			kept = name
 		}
-		w.Log.Info("member log kept", "file", kept)
+		w.Log.Info("kept the log of a member", "file", kept)
 	}
 }
 

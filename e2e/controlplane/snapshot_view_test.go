@@ -70,7 +70,7 @@ func TestCopiesInEveryView(t *testing.T) {
 			"mount -t tmpfs none /mnt; " + pod + save + "--from=host --data-dir=/mnt/etcd",
 			"copying the db file",
 		},
-		{"a pod that does not", "--mount --pid --fork --mount-proc", hidden + save, "msg=streaming"},
+		{"a pod that does not", "--mount --pid --fork --mount-proc", hidden + save + "--log-level=debug", "msg=streaming"},
 		{"the host of a container", "--mount", hidden + save + "--from=host", "copying the db file"},
 		{
 			"the service", "--mount", asService + "--inh-caps=-all " + strings.TrimPrefix(save, "exec ") + "--data-dir=" + data, "permission denied",

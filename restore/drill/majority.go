@@ -108,7 +108,7 @@ func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report,
 		BootTimeout: d.BootTimeout, Now: d.Now, Random: d.Random, Log: d.Log,
 	})
 	for _, name := range logs {
-		d.Log.Info("member log kept", "file", name)
+		d.Log.Info("kept the log of a member", "file", name)
 	}
 	return errors.Join(err, checks.Err())
 }

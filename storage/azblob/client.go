@@ -79,7 +79,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 
 		sender.expires = expiryOf(sender.sas)
 		if left := sender.expires.Sub(s.now()); 0 < left && left < expiryWarning {
-			s.log.Warn("the SAS ends soon", "store", s.String(), "end", sender.expires.Format(time.RFC3339))
+			s.log.Warn("the SAS token expires soon", "store", s.String(), "end", sender.expires.Format(time.RFC3339))
 		}
 		return container.NewClientWithNoCredential(containerURL, o)
 	}

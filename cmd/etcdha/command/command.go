@@ -65,6 +65,7 @@ func Run(ctx context.Context, args []string, version string) error {
 		return remote.Serve(ctx, os.Stdin, os.Stdout)
 	}
 
+	cmdline.DivertLibraryLogs()
 	if err := refuseKeyInArguments(args); err != nil {
 		return err
 	}
@@ -151,6 +152,7 @@ etcdha audit`,
 	}
 
 	option.AddSettings(app)
+	cmdline.SetHintEditor(app, option.AddTypedFlags)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
 		c.HideHelpCommand = true
 		c.OnUsageError = usageError

@@ -44,14 +44,15 @@ etcdha daemon --config etcdha.yaml --log-format json`,
 		Description: `With --quiet, a command that succeeds prints only warnings, and data such as JSON or
 manifests. A command that fails prints its full output.
 
-On a terminal, and for init, recover and the member commands, messages are plain sentences,
-unless --log-format or --log-level is given.
+On a terminal, messages are plain sentences, unless --log-format is given. Elsewhere, they are
+key=value lines. Only init, recover and the member commands use sentences there too, unless
+--log-format or --log-level is given.
 The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set these two flags.`,
 		Flags: LogFlags(),
 	}
 }
 
-// NewLog returns the log that the flags of a command ask for. On a terminal, its text has no timestamps.
+// NewLog returns the log that the flags of a command ask for.
 func NewLog(c *cli.Context) *slog.Logger {
 	level := slog.LevelInfo
 	if c.Bool("quiet") || c.IsSet(OnceFlag) { // daemon --once prints its result instead
@@ -66,6 +67,10 @@ func NewLog(c *cli.Context) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(console.DataWriter(c.App.ErrWriter), o))
 	}
 
+	if logsPlain(c) && isService(c) {
+		return console.NewTimedLog(console.Unheld(c.App.ErrWriter), level)
+	}
+
 	if console.IsTerminal(os.Stderr) {
 		o.ReplaceAttr = func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && a.Key == slog.TimeKey {
@@ -77,8 +82,14 @@ func NewLog(c *cli.Context) *slog.Logger {
 	return console.NewLog(console.Unheld(c.App.ErrWriter), logsPlain(c), o)
 }
 
+const daemonCommand = "etcdha daemon"
+
 // services lists the commands that run until they are stopped. Their only output is their log.
-var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
+var services = []string{daemonCommand, "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
+
+func isService(c *cli.Context) bool {
+	return slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
+}
 
 // guided lists the commands and groups whose log lines are mixed with the plans and steps that they print for people.
 var guided = []string{"init", "member", "recover"}
@@ -86,11 +97,15 @@ var guided = []string{"init", "member", "recover"}
 // logsPlain reports whether to log plain sentences instead of key=value lines. Plain sentences are the default on a
 // terminal. The [guided] commands log them without a terminal too, for example through ssh.
 func logsPlain(c *cli.Context) bool {
-	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
-	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")
+	if c.IsSet("log-format") {
+		return false
+	}
+	if console.IsTerminal(c.App.ErrWriter) {
+		return true
+	}
+
 	isGuided := slices.ContainsFunc(strings.Fields(c.Command.HelpName), func(word string) bool { return slices.Contains(guided, word) })
-	isForPeople := console.IsTerminal(c.App.ErrWriter) || isGuided
-	return isForPeople && !isService && !wantsLog
+	return isGuided && !c.IsSet("log-level")
 }
 
 // PrintError prints the error with which a command has ended, and its hint.
@@ -117,6 +132,8 @@ var ErrLogged = errors.New("logged")
 // contains only JSON.
 func Logged(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
+		commandLog.Store(NewLog(c))
+
 		var held *console.HeldText
 		// Do not hide the output if the command may prompt, because the user must see the plan first.
 		asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes")

@@ -179,7 +179,7 @@ func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Sourc
 		return nil, err
 	}
 
-	c.Log.Info("the backup was not fully verified: etcdha read only the parts that contain the latest changes", "read",
+	c.Log.Debug("the backup was not fully verified: etcdha read only the parts that contain the latest changes", "read",
 		console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
 	return &OpenDB{Verification: &snapshot.Verification{DB: h.DB}, Name: src.Name, Close: h.Close}, nil
 }

@@ -137,10 +137,10 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 		c.Log.Warn("several lineages (histories of the cluster) contain the requested moment", "using", lineage, "hint",
 			"choose a lineage (newest first): "+src.Choice.LineageFlags())
 	} else if len(src.Choice.Lineages) == 1 {
-		c.Log.Info("using the lineage that contains the requested moment", "lineage", lineage)
+		c.Log.Debug("using the lineage that contains the requested moment", "lineage", lineage)
 	}
 	if src.Choice.Moment == nil {
-		c.Log.Info("using the first backup after the requested moment, because its revision history reaches back to that moment",
+		c.Log.Debug("using the first backup after the requested moment, because its revision history reaches back to that moment",
 			"id", src.Name)
 	}
 	return src, nil

@@ -119,7 +119,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 
 	checks, logs, err := src.Rehearse(ctx, r)
 	for _, name := range logs {
-		c.Log.Info("member log kept", "file", name)
+		c.Log.Info("kept the log of a member", "file", name)
 	}
 	if err != nil {
 		return withoutKey(err)

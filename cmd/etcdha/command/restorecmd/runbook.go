@@ -261,7 +261,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 
 	checks, logs, err := src.Rehearse(ctx, r)
 	for _, name := range logs {
-		c.Log.Info("member log kept", "file", name)
+		c.Log.Info("kept the log of a member", "file", name)
 	}
 	if err != nil {
 		return err

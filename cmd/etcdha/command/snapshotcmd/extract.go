@@ -173,7 +173,7 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 	return e, err
 }
 
-// reportExtracted logs what was printed, and returns an error if something is missing.
+// reportExtracted logs what was left out, and returns an error if something is missing.
 func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
 		c.Log.Warn("some objects were deleted together with their namespace, so they may be missing from the output; "+
@@ -181,9 +181,8 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 			"revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
-		c.Log.Info("some objects were left out, because they have finished running (such as Jobs) or because a controller recreates them; "+
-			"to print one, specify its TYPE/NAME",
-			"objects", r.Omitted)
+		c.Log.Info("some objects were left out, because they have finished running (such as Jobs) or because a controller recreates them",
+			"objects", r.Omitted, "hint", "to print one, specify its TYPE/NAME")
 	}
 	if r.Removed > 0 {
 		c.Log.Warn("left out objects whose types Kubernetes no longer supports, such as PodSecurityPolicy", "objects", r.Removed)
@@ -200,8 +199,11 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 	switch {
 	case r.Unread > 0:
 		return fmt.Errorf("%s could not be read:\n  %w", english.Plural(r.Unread, "object", ""), errors.Join(r.Errors...))
-	case r.Objects+r.Omitted+r.Same+r.Ending > 0:
-		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
+	case r.Objects > 0:
+		c.Log.Debug("printed", "objects", r.Objects, "revision", revision)
+		return nil
+	case r.Omitted+r.Same+r.Ending > 0:
+		c.Log.Info("no objects to print", "revision", revision)
 		return nil
 	case r.Removed > 0:
 		return errors.New("all selected objects have types that Kubernetes no longer supports") //nolint:staticcheck // a proper name

@@ -58,7 +58,7 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 
 	prefix, err := o.db.Prefix.In(ctx, in.DB)
 	if err != nil { // the sizes are still useful
-		c.Log.Warn("objects are not counted", "error", err, "hint", fail.Hint(err))
+		c.Log.Warn("cannot count the objects", "error", err, "hint", fail.Hint(err))
 	}
 
 	usage, err := kubernetes.Inspect(ctx, in.DB, in.Report, cmp.Or(prefix, objects.DefaultPrefix))

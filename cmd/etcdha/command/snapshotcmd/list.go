@@ -111,7 +111,7 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 	}
 
 	for _, p := range merged.problems {
-		c.Log.Warn("entry not readable", "id", p.ID, "error", p.Err)
+		c.Log.Warn("a backup is not readable", "id", p.ID, "error", p.Err)
 	}
 	if len(merged.rows)+len(merged.problems) == 0 {
 		if err := noBackups(ctx, c, &o.store, stores); err != nil {
@@ -172,7 +172,7 @@ func listOutput(rows []listed, problems []snapshot.Problem) []any {
 func report(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, b *snapshot.Backup, kind string) (*snapshot.Report, error) {
 	r, err := catalog.LatestReport(ctx, b, kind)
 	if errors.Is(err, fail.ErrVerification) || errors.Is(err, snapshot.ErrNewerFormat) {
-		log.Warn("report not readable", "id", b.ID, "error", err)
+		log.Warn("a report of a backup is not readable", "id", b.ID, "error", err)
 		return nil, nil
 	}
 	return r, err

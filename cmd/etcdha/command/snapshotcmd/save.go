@@ -169,7 +169,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		return err
 	}
 	if !s.Member.OnHost() {
-		c.Log.Info("streaming", "member", s.Member.String(), "role", console.Role(s.Member), "size", console.Size(s.Member.Status.DbSize))
+		c.Log.Debug("streaming", "member", s.Member.String(), "role", console.Role(s.Member), "size", console.Size(s.Member.Status.DbSize))
 	}
 
 	saved, err := writer.Save(ctx, s, cluster.Endpoints())
