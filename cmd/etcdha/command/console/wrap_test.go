@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -63,6 +64,20 @@ func FuzzWrapChangesOnlySpaces(f *testing.F) {
 			t.Errorf("%q became %q", s, got)
 		}
 	})
+}
+
+func TestTimedLogAlignsTheHint(t *testing.T) {
+	var out bytes.Buffer
+	record := slog.NewRecord(time.Date(2027, 1, 8, 13, 59, 42, 0, time.UTC), slog.LevelError, "a job has failed", 0)
+	record.Add("slot", record.Time, "why", errors.New("disk full"), "hint", "free some space")
+	if err := NewTimedLog(NewScreen(&out), slog.LevelInfo).Handler().Handle(t.Context(), record); err != nil {
+		t.Fatal(err)
+	}
+
+	want := "13:59:42  error: a job has failed (slot: 2027-01-08 13:59:42 UTC): disk full\n          hint: free some space\n"
+	if out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
 }
 
 func TestPlainLog(t *testing.T) {
