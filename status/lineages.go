@@ -14,6 +14,7 @@ type Lineage struct {
 	Bytes   int64     // total stored size of the snapshots
 	Changes *int64    // stored size of the change log in bytes; nil if unknown
 	Newest  time.Time // when the newest backup started
+	Expires bool      // the store's retention policy has a rule for earlier lineages
 }
 
 // EarlierLineages returns the store's past lineages, oldest first. A lineage is a series of backups from one unbroken

@@ -112,6 +112,10 @@ func (w *Worker) observeStore(ctx context.Context, s *configuredStore) status.St
 	}
 
 	seen.Earlier = seen.EarlierLineages()
+	for i := range seen.Earlier {
+		seen.Earlier[i].Expires = w.cluster.KeepIn(s.config.Name).Lineages > 0
+	}
+
 	if err == nil {
 		seen.Withheld = w.readNewest(ctx, s, seen.Latest(status.Listed), all)
 		disk := w.observeStoreDisk(ctx, s)

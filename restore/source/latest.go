@@ -225,17 +225,19 @@ func (p LatestPolicy) logCandidates(ctx context.Context, choice *Choice) {
 	}
 }
 
+// logOtherLineage warns if the user may want the last backup of another lineage. An older backup matters only to a restore, and
+// only if no earlier restore has replaced its cluster.
 func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other *snapshot.Backup) {
 	if other == nil {
 		return
 	}
 
-	level := slog.LevelInfo
+	level := slog.LevelDebug
 	age := "older"
 	if other.Started.After(choice.Backup.Started) {
 		level = slog.LevelWarn
 		age = "NEWER"
-	} else if p.ForRestore {
+	} else if p.ForRestore && !choice.Backup.HasReplaced(other.Manifest) {
 		level = slog.LevelWarn
 	}
 

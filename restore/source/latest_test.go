@@ -183,8 +183,11 @@ func TestOtherCandidatesAreLoggedOnce(t *testing.T) {
 		want   []string // a part of each line
 	}{
 		{"no other backup", "a10", forRestore, nil},
-		{"an older lineage", "a10, b20", source.LatestPolicy{}, []string{"INFO " + older}},
+		{"an older lineage", "a10, b20", source.LatestPolicy{}, nil},
 		{"an older lineage before a restore", "a10, b20", forRestore, []string{"WARN " + older}},
+		{"a restore has replaced it", "a10 host=1, b20 rev=1000000010 host=1", forRestore, nil},
+		{"the restored cluster may be a copy", "a10 host=1, b20 rev=1000000010 host=2", forRestore, []string{"WARN " + older}},
+		{"no restore explains it", "a10 host=1, b20 host=1", forRestore, []string{"WARN " + older}},
 		{"a newer lineage", "a10, b20", source.LatestPolicy{Query: withLive("a", now)}, []string{"WARN " + newer}},
 		{"the user has given the lineage", "a10, b20", source.LatestPolicy{LineageGiven: true}, nil},
 		{"another name", "a10, a20 name=d", source.LatestPolicy{}, []string{"--cluster d"}},

@@ -87,6 +87,8 @@ type verdictJSON struct {
 	verdict status.Verdict
 	active  string // the active daemon for text output, such as "cp1" or "not known"
 	daemons status.Daemons
+
+	forgotten []status.Lineage
 }
 
 type daemonJSON struct {
@@ -208,7 +210,7 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON) {
 		verdicts = append(verdicts, verdictJSON{
 			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
 			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), guardNote(cluster),
-			v, activeDaemon(cluster), cluster.KnownDaemons(),
+			v, activeDaemon(cluster), cluster.KnownDaemons(), forgottenLineages(cluster, fleet.Now),
 		})
 	}
 	return verdicts
@@ -263,7 +265,7 @@ func (v verdictJSON) print(w io.Writer) {
 			console.Printf(w, "  note     %s\n", note)
 		}
 	}
-	printLineages(w, v.Earlier)
+	printLineages(w, v.forgotten)
 }
 
 func printCause(w io.Writer, c status.Cause) {

@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/status"
 )
 
@@ -32,21 +33,35 @@ func earlierLineages(c status.Cluster) []lineageJSON {
 	return all
 }
 
-// printLineages prints one line with the total size of the earlier series of backups (lineages) in all stores. Each restore
-// starts a new series. The JSON output has the details.
-func printLineages(w io.Writer, earlier []lineageJSON) {
-	if len(earlier) == 0 {
+// forgottenAfter is the age from which an earlier lineage only takes space. The configuration of init keeps no ordinary backup
+// for longer.
+const forgottenAfter = 8 * 7 * duration.Day
+
+// forgottenLineages returns the earlier lineages that are old, and that no rule will ever delete.
+func forgottenLineages(c status.Cluster, now time.Time) (forgotten []status.Lineage) {
+	for _, s := range c.Stores {
+		for _, l := range s.Earlier {
+			if !l.Expires && now.Sub(l.Newest) > forgottenAfter {
+				forgotten = append(forgotten, l)
+			}
+		}
+	}
+	return forgotten
+}
+
+// printLineages prints the total size of the forgotten lineages in all stores, and how to delete them. The JSON output lists
+// all earlier lineages.
+func printLineages(w io.Writer, forgotten []status.Lineage) {
+	if len(forgotten) == 0 {
 		return
 	}
 
-	names := make(map[string]bool)
 	backups := 0
 	bytes := int64(0)
 	bound := ""
-	for _, l := range earlier {
-		names[l.Lineage] = true
-		backups = backups + l.Backups
-		bytes = bytes + l.Bytes
+	for _, l := range forgotten {
+		backups += l.Backups
+		bytes += l.Bytes
 		if l.Changes == nil {
 			bound = "at least "
 		} else {
@@ -54,6 +69,7 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 		}
 	}
 
-	console.Printf(w, "  note     %s: %s, %s%s; keep.lineages lets them expire\n",
-		english.Plural(len(names), "earlier lineage", ""), english.Plural(backups, "backup", ""), bound, humanize.IBytes(uint64(bytes)))
+	console.Printf(w, "  note     no rule deletes %s (%s%s) from before a restore or a rebuild\n",
+		english.Plural(backups, "backup", ""), bound, humanize.IBytes(uint64(bytes)))
+	console.Printf(w, "           to let such backups expire, add lineages: 8w to keep; see docs/retention.md#earlier-lineages\n")
 }
