@@ -26,10 +26,7 @@ func TestFirstSteps(t *testing.T) {
 	s.prepare("export ETCDHA_ENDPOINTS=unix://missing ETCDHA_CACERT=missing ETCDHA_CLUSTER=production ETCDHA_SIGN_KEY=missing")
 	s.prepare(strings.Join(regexp.MustCompile(`(?m)^ +(unset|export) .*$`).FindAllString(demo.Log(), -1), "\n"))
 
-	s.repeats("etcdha status")
-	page := strings.TrimSpace(s.types("echo"))
-	daemon := s.starts("etcdha daemon")
-	s.repeatsUntilExit("etcdha status", 13)
+	s.types("etcdha status")
 	deleted := regexp.MustCompile(`(\d+) +deleted`).FindStringSubmatch(s.types("etcdha snapshot log"))
 	if deleted == nil {
 		t.Fatal("the log has no deletion")
@@ -37,11 +34,19 @@ func TestFirstSteps(t *testing.T) {
 	s.replace("--before 304", "--before "+deleted[1])
 	s.types("etcdha member add m6")
 	untilManifestHas(s, 5)
-	s.finish()
+	s.types("etcdha member remove m5")
 	untilManifestHas(s, 3)
 
+	page := strings.TrimSpace(s.types("echo"))
+	daemon := s.starts("etcdha daemon")
 	wait.Until(t, "a scheduled backup", daemon.Saying("a job was done", "job=snapshot"))
 	untilPageShows(t, page, regexp.MustCompile(`\d{8}T\d{6}Z-r\d+-\w{4}`).FindAllString(s.prepare("etcdha snapshot list"), -1))
+	if log := daemon.Log(); strings.Contains(log, "level=WARN") || strings.Contains(log, "level=ERROR") {
+		t.Errorf("the daemon complains:\n%s", log)
+	}
+	postEvent(t, regexp.MustCompile(`http://[\d.:]+`).FindString(s.prepare(`cat "$ETCDHA_CONFIG"`)), "demo: snapshot failed")
+	wait.Until(t, "the demo prints an event", demo.Saying("  hook  demo: snapshot failed"))
+
 	daemon.AskToEnd()
 	daemon.UntilEnded()
 	expect.NoError(t, demo.Cmd.Process.Signal(os.Interrupt))
@@ -49,6 +54,16 @@ func TestFirstSteps(t *testing.T) {
 	if left := s.prepare(`ls -A "$TMPDIR"`); left != "" {
 		t.Errorf("the demo has left %s", left)
 	}
+}
+
+// postEvent sends an event to a webhook, as a daemon does.
+func postEvent(t *testing.T, url, text string) {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(`{"text": "`+text+`"}`))
+	expect.NoError(t, err)
+	response, err := http.DefaultClient.Do(request)
+	expect.NoError(t, err)
+	expect.NoError(t, response.Body.Close())
 }
 
 // untilManifestHas waits until the manifest of the demo has this number of etcd servers.

@@ -1,7 +1,7 @@
 // Package democmd has etcdha demo, which shows a backup, a change of members and a recovery on temporary clusters.
 //
-// Each step calls the code that the real commands call. The demo only stands in for their surroundings: the hosts that start etcd, and
-// the kube-apiserver that writes to it.
+// Each step calls the code that the real commands call. The demo only stands in for their surroundings: the hosts that start etcd, the
+// kube-apiserver that writes to it, and the chat service that receives alerts.
 package democmd
 
 import (

@@ -24,8 +24,10 @@ import (
 // followPause is the interval at which the demo checks for added members.
 const followPause = time.Second
 
-// config is the configuration file for docs/first-steps.md. Its jobs run often enough to watch.
+// config is the configuration file for docs/first-steps.md. The backups are hourly, so a slow reader's backup is not overdue.
 const config = `server: {listen: "127.0.0.1:%d"}
+webhooks:
+- {name: demo, url: %q}
 stores:
   local: {url: %q}
 clusters:
@@ -33,12 +35,13 @@ clusters:
   endpoints: [%s]
   tls: {caFile: %q, certFile: %q, keyFile: %q}
   stores: [local]
+  files: [%q, %q, %q]
   encryption:
     recipients: [%s]
     identityFiles: [%q]
   keep: {last: 10}
   jobs:
-    snapshot: {schedule: "@every 1m"}
+    snapshot: {schedule: "@every 1h"}
     rehearse: {schedule: "@every 5m"}
     prune: {schedule: "@every 5m"}
     health: {schedule: "@every 10s"}
@@ -66,11 +69,17 @@ func (d *demo) keepRunning(ctx context.Context) error {
 	}
 	defer release()
 
-	if err := d.writeConfig(ports[0]); err != nil {
+	d.Stdout = console.Unheld(d.Stdout) // the user needs the variables even with --quiet
+	webhookURL, webhook, err := d.startWebhook()
+	if err != nil {
+		return fmt.Errorf("start the webhook: %w", err)
+	}
+	defer webhook.Close()
+
+	if err := d.writeConfig(ports[0], webhookURL); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)
 	}
 
-	d.Stdout = console.Unheld(d.Stdout) // the user needs the variables even with --quiet
 	if err := d.printVariables(ports[0]); err != nil {
 		return err
 	}
@@ -86,8 +95,8 @@ func (d *demo) keepRunning(ctx context.Context) error {
 	return nil
 }
 
-// writeConfig writes the configuration, and creates its store and its key.
-func (d *demo) writeConfig(pagePort int) error {
+// writeConfig writes the configuration, and creates the store and the keys that it names.
+func (d *demo) writeConfig(pagePort int, webhookURL string) error {
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		return err
@@ -100,9 +109,11 @@ func (d *demo) writeConfig(pagePort int) error {
 	}
 
 	path := func(name string) string { return filepath.Join(dir, name) }
-	content := fmt.Appendf(nil, config, pagePort, path("backups"), strings.Join(d.connection().Endpoints, ", "),
-		path("ca.crt"), path("client.crt"), path("client.key"), key.Recipient(), path("backup.key"))
+	content := fmt.Appendf(nil, config, pagePort, webhookURL, path("backups"), strings.Join(d.connection().Endpoints, ", "),
+		path("ca.crt"), path("client.crt"), path("client.key"),
+		path("pki/ca.crt"), path("pki/ca.key"), path("pki/sa.key"), key.Recipient(), path("backup.key"))
 	return errors.Join(
+		writeKubernetesKeys(path("pki")),
 		os.Mkdir(path("backups"), 0o700),
 		os.WriteFile(path("backup.key"), []byte(key.String()+"\n"), 0o600),
 		os.WriteFile(path("etcdha.yaml"), content, 0o600),
