@@ -48,6 +48,12 @@ func TestListAdvisesARecoveryAfterALoss(t *testing.T) {
 			out := run(t, "snapshot list --store "+store)
 			expect.Contains(t, out, "SUSPICIOUS "+last.ID, test.says)
 			expect.Contains(t, regexp.MustCompile(`(?m)^next .*`).FindString(out), "etcdha "+test.next)
+
+			second := t.TempDir()
+			expect.NoError(t, os.CopyFS(second, os.DirFS(store)))
+			out = run(t, "snapshot list --store "+store+" --store "+second)
+			expect.Equal(t, "warnings with two stores", strings.Count(out, "SUSPICIOUS"), 1)
+			expect.Contains(t, regexp.MustCompile(`(?m)^next .*`).FindString(out), store, second)
 		})
 	}
 }

@@ -122,7 +122,27 @@ func (o *listOptions) printStores(c *cmdline.Call, stores []source.Store, all []
 		if err := printList(w, in.rows); err != nil {
 			return err
 		}
-		in.printIfSuspicious(w, " --store "+text.Quote(o.store.URLElsewhere(stores[i].URL))+o.store.RepeatFor(c))
 	}
+
+	o.printSuspiciousOnce(c, stores, all)
 	return nil
+}
+
+// printSuspiciousOnce warns once of each store's newest suspicious backup. The advised commands name all stores that have it.
+func (o *listOptions) printSuspiciousOnce(c *cmdline.Call, stores []source.Store, all []*content) {
+	var distinct []*content
+	storeFlags := make(map[string]string) // by the id of the backup
+	for i, in := range all {
+		if in.suspicious == nil {
+			continue
+		}
+		if storeFlags[in.suspicious.ID] == "" {
+			distinct = append(distinct, in)
+		}
+		storeFlags[in.suspicious.ID] += " --store " + text.Quote(o.store.URLElsewhere(stores[i].URL))
+	}
+
+	for _, in := range distinct {
+		in.printIfSuspicious(c.Stdout, storeFlags[in.suspicious.ID]+o.store.RepeatFor(c))
+	}
 }

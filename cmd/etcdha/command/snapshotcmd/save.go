@@ -295,14 +295,16 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 		return
 	}
 
-	suspicious := false
+	var suspicious snapshot.Stored
+	var suspiciousIn []string
 	for i, stored := range saved.Stores {
 		if stored.Err == nil && !stored.Backup.Trusted() {
-			suspicious = true
-			printSuspicious(w, stored.Backup, stored.Trusted, o.store.RepeatFor(c, urls[i]))
+			suspicious = stored
+			suspiciousIn = append(suspiciousIn, urls[i])
 		}
 	}
-	if suspicious {
+	if len(suspiciousIn) > 0 {
+		printSuspicious(w, suspicious.Backup, suspicious.Trusted, o.store.RepeatFor(c, suspiciousIn...))
 		return
 	}
 
