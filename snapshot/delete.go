@@ -37,9 +37,9 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 			"%s", advice.Command("etcdha snapshot verify "+b.ID))
 	case p.Decisions[0].Keep:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
-			"if the backup is held (protected by etcdha snapshot hold), remove that protection with %s. "+
-				"If the store has locked the backup, wait for the lock to expire. "+
-				"Otherwise, take and verify a newer backup: %s",
+			"if the backup is held (protected by etcdha snapshot hold), remove that protection with %s\n"+
+				"if the store has locked the backup, wait for the lock to expire\n"+
+				"otherwise, take and verify a newer backup: %s",
 			advice.Command("etcdha snapshot release ID"), advice.Command("etcdha snapshot save && etcdha snapshot verify latest"))
 	}
 	return p, nil

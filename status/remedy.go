@@ -84,7 +84,7 @@ func (r Remedies) Lost() advice.Hint {
 		hint = advice.Hintf("%s\nif its disks were reverted, as to a snapshot of the VMs: %s",
 			hint, advice.Commandf("etcdha recover --at %s", r.StoreEnd))
 	}
-	return advice.Hintf("%s\nif the cluster was restored or created again on purpose: %s, and then %s",
+	return advice.Hintf("%s\nif the cluster was restored or created again on purpose: %s and then %s",
 		hint, saveSnapshot, advice.Command("etcdha snapshot accept ID"))
 }
 
@@ -123,6 +123,6 @@ func ByHand(job jobname.Name) advice.Hint {
 	case jobname.Health:
 		return advice.Hintf("run %s to check the members now (add your connection flags)", advice.MemberStatus)
 	default:
-		return advice.Hintf("%s, with the daemon's --config, runs the job now", advice.Commandf("etcdha daemon --once %s", job))
+		return advice.Hintf("to run the job now, add the daemon's --config to: %s", advice.Commandf("etcdha daemon --once %s", job))
 	}
 }

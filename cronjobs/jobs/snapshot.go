@@ -349,7 +349,7 @@ func (s *snapshotRun) reportSuspicious() {
 	}
 
 	s.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+k.backup.Suspicious, "store", k.name,
-		"hint", advice.Hintf("to see whether the cluster has lost its data: %s. Only if this is expected: %s",
+		"hint", advice.Hintf("to see whether the cluster has lost its data: %s\nonly if this is expected: %s",
 			advice.Command("etcdha status"), advice.Commandf("etcdha snapshot accept %s", k.backup.ID)))
 	if s.run.Suspicious != nil {
 		s.run.Suspicious(k.name, new(observed.Backup(k.backup)))

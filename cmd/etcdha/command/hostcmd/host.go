@@ -211,5 +211,5 @@ func programs(ctx context.Context, c *cmdline.Call, otherArgs ...string) (all []
 
 // nameAProgram returns the hint for a missing or unknown program.
 func nameAProgram(c *cmdline.Call) advice.Hint {
-	return advice.Hintf("run %s, or run %s", advice.Commandf("%s %s", c.Name, etcd), advice.Commandf("%s %s", c.Name, apiServer))
+	return advice.Hintf("run %s or %s", advice.Commandf("%s %s", c.Name, etcd), advice.Commandf("%s %s", c.Name, apiServer))
 }

@@ -209,7 +209,7 @@ func (s *setup) run(ctx context.Context) error {
 		return s.printPolicy(exists)
 	case s.addedStore != "" && (!exists || s.IsTyped("store")):
 		return fail.WithHint(fail.Usagef("--add-store needs an existing configuration, and cannot be combined with --store"),
-			"first run %s, and then %s", advice.Command("etcdha init --store URL"), advice.Command("etcdha init --add-store URL"))
+			"first run %s and then %s", advice.Command("etcdha init --store URL"), advice.Command("etcdha init --add-store URL"))
 	case exists:
 		err = s.keepConfig(ctx)
 	default:

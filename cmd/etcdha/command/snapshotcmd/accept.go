@@ -159,7 +159,7 @@ func warnOfSuspicious(c *cmdline.Call, stored snapshot.Stored, flags string) {
 	b := stored.Backup
 	hint := advice.Hintf("if this is expected: %s", acceptLine(b, flags))
 	if b.HasLostKubernetes(stored.Trusted) {
-		hint = advice.Hintf("to see what the cluster has lost: %s. Only %s", dryRecoveryLine(flags), hint)
+		hint = advice.Hintf("to see what the cluster has lost: %s\nonly %s", dryRecoveryLine(flags), hint)
 	}
 	c.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+b.Suspicious, "hint", hint)
 }

@@ -56,7 +56,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	}
 	if len(c.Args) != want {
 		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"),
-			"%s, or %s", advice.Command("etcdha snapshot diff FILE|ID FILE|ID"), advice.Command("etcdha snapshot diff FILE|ID --now"))
+			"%s or %s", advice.Command("etcdha snapshot diff FILE|ID FILE|ID"), advice.Command("etcdha snapshot diff FILE|ID --now"))
 	}
 
 	d := kubernetes.DiffOptions{All: o.all}
