@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/crypto/nacl/secretbox"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -42,6 +43,10 @@ const (
 	kmsProvider     = "kms"
 )
 
+// otherKeysHint says where to find a key that was rotated.
+var otherKeysHint = advice.Hintf("use the --encryption-config file that was in use when the object was written\n"+
+	"if a backup of that time includes the file, print it: %s", advice.Command("etcdha restore files ID --print FILE"))
+
 // Decrypt returns the plaintext of the value stored under an etcd key. An unencrypted value is returned unchanged.
 func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 	if !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
@@ -53,8 +58,7 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		return plain, nil
 	}
 	if keyErr != nil {
-		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", keyErr),
-			"use the --encryption-config file that was in use when the snapshot was taken")
+		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", keyErr), "%s", otherKeysHint)
 	}
 
 	provider, name := keyOf(value)
@@ -64,7 +68,7 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 	}
 	if d.file != "" {
 		return nil, fail.WithHint(fail.Usagef("encrypted with key %q (provider %s), which is missing from %s", name, provider,
-			d.file), "use the --encryption-config file that was in use when the snapshot was taken")
+			d.file), "%s", otherKeysHint)
 	}
 	return nil, fail.WithHint(fail.Usagef("encrypted with key %q (provider %s)", name, provider),
 		"set --encryption-config to the file that kube-apiserver uses as --encryption-provider-config")

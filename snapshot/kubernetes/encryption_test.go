@@ -76,3 +76,10 @@ func TestSavedEncryptionConfig(t *testing.T) {
 		})
 	}
 }
+
+func TestARotatedKeyIsFoundInABackup(t *testing.T) {
+	decrypter := kubernetes.KeysIn([]byte(savedConfig))
+
+	_, err := decrypter.Decrypt([]byte("/registry/secrets/shop/a"), []byte("k8s:enc:aescbc:v1:key1:of another key"))
+	expect.Contains(t, fail.Hint(err), "etcdha restore files ID --print FILE")
+}
