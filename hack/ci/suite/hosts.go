@@ -17,7 +17,7 @@ var longestOnHosts = []string{
 	"TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
 	"TestRecoverAnExternalEtcd", "TestUpgrade", "TestRandomDisasters", "TestPods", "TestStackedToExternalAndBack",
 	"TestFromOneNodeToThreeAndBack", "TestDistributions", "TestSecondSite", "TestHostsJoinByOneLine", "TestKubespray",
-	"TestFromTheLastRelease", "TestStatefulSet", "TestNewKeysAndANewCA",
+	"TestFromTheLastRelease", "TestStatefulSet", "TestNewDisksAndReboots", "TestNewKeysAndANewCA",
 }
 
 const lives = "TestRandomLives"
