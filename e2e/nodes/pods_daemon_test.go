@@ -55,13 +55,15 @@ func (o operator) runsDaemonSet() {
 	o.verifiesAndRehearses("kube-system", "daemonset/etcdha", store)
 	o.sees("kubectl -n kube-system logs daemonset/etcdha", "this instance is active")
 
-	byHand := o.manual("Run a command in a pod")
-	o.sees(byHand[0], "production")
-	o.sees(byHand[1], "cp1")
+	const inPod = "kubectl -n kube-system exec daemonset/etcdha -- /etcdha "
+	o.sees(inPod+"daemon check", "production")
+	o.sees(inPod+"member status", "cp1")
+
+	save := o.manual("Run a command in a pod")[0]
 	before := o.types("etcdha snapshot list " + store)
-	o.types(byHand[2])
+	o.types(save)
 	if after := o.types("etcdha snapshot list " + store); strings.Count(after, "\n") <= strings.Count(before, "\n") {
-		o.t.Errorf("%s has not added a backup:\n%s", byHand[2], after)
+		o.t.Errorf("%s has not added a backup:\n%s", save, after)
 	}
 	o.types(passesLivenessProbe("daemonset/etcdha"))
 	const pods = "kubectl -n kube-system get pods -l app.kubernetes.io/name=etcdha -o jsonpath="
