@@ -20,7 +20,7 @@ const (
 )
 
 // The names of the verification checks, called rungs, starting with the most basic. docs/verification.md says what each
-// check proves and does not prove.
+// check proves.
 const (
 	RungReports   = "reports"
 	RungStored    = "stored bytes"

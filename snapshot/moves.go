@@ -63,8 +63,7 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 // A restored copy on other hosts looks like a recovery on new hosts. Such a restore therefore counts only after the earlier cluster
 // has saved nothing for originalGracePeriod.
 func (m *Manifest) HasReplaced(earlier *Manifest) bool {
-	isRestored := m.Cluster.Lineage != earlier.Cluster.Lineage && m.Revision-earlier.Revision >= minBump
-	if !isRestored || slices.Contains(m.origin().Rivals, earlier.Cluster.Lineage) {
+	if !m.wasRestoredSince(earlier) || slices.Contains(m.origin().Rivals, earlier.Cluster.Lineage) {
 		return false
 	}
 	return m.sharesHostWith(earlier) || m.Started.Sub(earlier.Started) > originalGracePeriod
@@ -73,7 +72,7 @@ func (m *Manifest) HasReplaced(earlier *Manifest) bool {
 // sharesHostWith reports whether two backups have a client URL in common. Unlike comparePlace, it ignores the members' ids, which
 // a restore changes. Loopback URLs count only if the clusters have no other URLs, and the same host has saved both backups.
 func (m *Manifest) sharesHostWith(other *Manifest) bool {
-	ours, theirs := m.clientURLs(), other.clientURLs()
+	ours, theirs := etcdclient.Identifying(m.clientURLs(), other.clientURLs())
 	if slices.ContainsFunc(ours, func(url string) bool { return !etcdclient.OnLoopback(url) && slices.Contains(theirs, url) }) {
 		return true
 	}
