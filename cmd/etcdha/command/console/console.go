@@ -79,9 +79,9 @@ func (c *Console) Waiting(state func() string) (stop func()) {
 
 		for seconds := 1; timer.Sleep(ctx, time.Second) == nil; seconds++ {
 			shown := text.Fit(state(), Width(os.Stderr)-len(" [10000s] "))
-			fmt.Fprintf(io.Writer(os.Stderr), "%s%s [%ds]\r", clearLine, shown, seconds)
+			ShowStatus(os.Stderr, fmt.Sprintf("%s [%ds]", shown, seconds))
 		}
-		fmt.Fprint(io.Writer(os.Stderr), clearLine)
+		ClearStatus()
 	})
 
 	return func() { cancel(); showing.Wait() }

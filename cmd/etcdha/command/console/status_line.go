@@ -23,7 +23,7 @@ func ShowStatus(terminal io.Writer, status string) {
 	defer statusLine.mu.Unlock()
 
 	statusLine.shownOn = Unwrapped(terminal)
-	fmt.Fprintf(statusLine.shownOn, "%s%s\r", clearLine, text.Fit(text.Line(status), Width(terminal)-1))
+	fmt.Fprintf(statusLine.shownOn, "%s%s\r", clearLine, text.Fit(status, Width(terminal)-1))
 }
 
 // ClearStatus erases the line of [ShowStatus], if it is still shown.
