@@ -71,5 +71,5 @@ func printLineages(w io.Writer, forgotten []status.Lineage) {
 
 	console.Printf(w, "  note     no rule deletes %s (%s%s) from before a restore or a rebuild\n",
 		english.Plural(backups, "backup", ""), bound, humanize.IBytes(uint64(bytes)))
-	console.Printf(w, "           to let such backups expire, add lineages: 8w to keep; see docs/retention.md#earlier-lineages\n")
+	console.Printf(w, "           to let such backups expire, set keep.lineages to 8w: docs/retention.md#earlier-lineages\n")
 }

@@ -27,5 +27,5 @@ func TestStatusMentionsOnlyLineagesThatNeedARule(t *testing.T) {
 
 	expect.Equal(t, "the day after a recovery", printed(recent), "")
 	expect.Equal(t, "with keep.lineages", printed(expiring), "")
-	expect.Contains(t, printed(old, recent), "2 backups (1.0 KiB)", "add lineages: 8w to keep")
+	expect.Contains(t, printed(old, recent), "2 backups (1.0 KiB)", "set keep.lineages to 8w")
 }

@@ -56,7 +56,7 @@ func printServiceLines(w io.Writer, taken []membership.Step, members []string) {
 		if !slices.Contains(members, name) {
 			const uninstall advice.Command = "systemctl disable --now etcdha; rm -rf /etc/etcdha"
 			console.Printf(w, "\nIf %s is leaving permanently, stop its etcdha service and delete its secrets. On that host, run:\n  %s\n"+
-				"If the host is lost, replace the credentials and the node key: docs/keys.md\n", name, uninstall)
+				"If the host is lost, replace the credentials and the keys: docs/keys.md#an-administrator-has-left\n", name, uninstall)
 		}
 	}
 }
