@@ -65,7 +65,7 @@ func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
 		case hasOtherService:
 			all = append(all, d)
 		default:
-			r.leaveToUser("only %s has the etcdha service. Move it, or backups stop: docs/keys.md", h)
+			r.leaveToUser("only %s has the etcdha service. Move it, or backups stop: docs/init.md", h)
 		}
 	}
 	return all
