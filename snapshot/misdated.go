@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/duration"
-	"github.com/etcdha/etcdha/internal/text"
 )
 
 // A backup is dated in the future if the clock of either its writer or its reader is wrong. etcdha cannot tell which clock is
@@ -89,6 +88,6 @@ func (s *save) warnOfClock(t *target) {
 		s.Log.Warn("a stored backup is dated after this host's clock",
 			"store", t.Catalog.Store.String(), "id", last.ID, "now", s.started.UTC().Format(time.RFC3339),
 			"hint", advice.Hintf("correct the clock. If it is right, remove the misdated backup: %s",
-				advice.Commandf("etcdha snapshot delete %s --store %s", last.ID, text.Quote(t.Catalog.Store.String()))))
+				advice.Command("etcdha snapshot delete "+last.ID)))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -89,7 +88,7 @@ func (s *site) liveOn() {
 func (s *site) expectLatest(newest backup, nightsSinceEvent int) {
 	s.Helper()
 	out, err := s.restoreLatest()
-	isSuspicious := regexp.MustCompile("etcdha snapshot accept .*" + newest.id).MatchString(newest.output)
+	isSuspicious := strings.Contains(newest.output, "etcdha snapshot accept "+newest.id)
 	mayAsk := isSuspicious || nightsSinceEvent < settleNights-1
 	if errors.Is(err, fail.ErrUsage) && mayAsk {
 		out, err = s.run("%s", s.printedLine(out, "etcdha restore "+newest.id))

@@ -152,7 +152,6 @@ etcdha audit`,
 	}
 
 	option.AddSettings(app)
-	cmdline.SetHintEditor(app, option.AddTypedFlags)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
 		c.HideHelpCommand = true
 		c.OnUsageError = usageError

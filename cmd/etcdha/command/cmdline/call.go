@@ -111,12 +111,10 @@ func UrgentAction[Options any](run func(context.Context, *Call, Options) error, 
 func NewCall(c *cli.Context) *Call {
 	configured, _ := c.App.Metadata[configuredKey].(Configured)
 	commands, _ := c.App.Metadata[commandsKey].(map[string]Takes)
-	call := &Call{
+	return &Call{
 		Line: newLine(c), Console: newConsole(c), Version: c.App.Version, DryRun: c.Bool("dry-run"), SpoolDir: c.String("spool-dir"),
 		Configured: configured, Commands: commands, Note: func(line string) { note(c, line) },
 	}
-	editHints(c, call)
-	return call
 }
 
 // A Line is the command line as the user typed it.

@@ -82,10 +82,8 @@ func NewLog(c *cli.Context) *slog.Logger {
 	return console.NewLog(console.Unheld(c.App.ErrWriter), logsPlain(c), o)
 }
 
-const daemonCommand = "etcdha daemon"
-
 // services lists the commands that run until they are stopped. Their only output is their log.
-var services = []string{daemonCommand, "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
+var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
 
 func isService(c *cli.Context) bool {
 	return slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)

@@ -155,7 +155,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 	if o.store.IsTyped(c) || ctx.Err() != nil {
 		return fail.WithHint(fmt.Errorf("%w: %w", errBackupAfter, err), "%s", hint)
 	}
-	c.Log.Warn(errBackupAfter.Error(), "error", err, "hint", hint)
+	c.Log.Warn(errBackupAfter.Error(), "error", err, "hint", option.AddTypedFlags(c, hint))
 	return nil
 }
 
@@ -226,7 +226,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 
 // skipOtherLineage reports that the stores get no backup of this cluster. That is an error only if the change cannot be undone.
 func (o *backupOptions) skipOtherLineage(c *cmdline.Call, err error) error {
-	hint := advice.Hintf("if this cluster has replaced that one, run: %s", saveBackup)
+	hint := option.AddTypedFlags(c, advice.Hintf("if this cluster has replaced that one, run: %s", saveBackup))
 	if o.isRequired {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "%s", hint)
 	}
