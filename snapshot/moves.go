@@ -58,36 +58,6 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 	return place
 }
 
-// HasReplaced reports whether a restore has replaced the cluster of an earlier backup with the cluster of m.
-//
-// A restored copy on other hosts looks like a recovery on new hosts. Such a restore therefore counts only after the earlier cluster
-// has saved nothing for originalGracePeriod.
-func (m *Manifest) HasReplaced(earlier *Manifest) bool {
-	if !m.wasRestoredSince(earlier) || slices.Contains(m.origin().Rivals, earlier.Cluster.Lineage) {
-		return false
-	}
-	return m.sharesHostWith(earlier) || m.Started.Sub(earlier.Started) > originalGracePeriod
-}
-
-// sharesHostWith reports whether two backups have a client URL in common. Unlike comparePlace, it ignores the members' ids, which
-// a restore changes. Loopback URLs count only if the clusters have no other URLs, and the same host has saved both backups.
-func (m *Manifest) sharesHostWith(other *Manifest) bool {
-	ours, theirs := etcdclient.Identifying(m.clientURLs(), other.clientURLs())
-	if slices.ContainsFunc(ours, func(url string) bool { return !etcdclient.OnLoopback(url) && slices.Contains(theirs, url) }) {
-		return true
-	}
-	return len(ours) > 0 && slices.Equal(ours, theirs) && m.origin().Host == other.origin().Host
-}
-
-// clientURLs returns the client URLs of all members, sorted.
-func (m *Manifest) clientURLs() (all []string) {
-	for _, urls := range m.origin().ClientURLs {
-		all = append(all, urls...)
-	}
-	slices.Sort(all)
-	return all
-}
-
 // hasAddresses reports whether the manifest records client URLs. Earlier etcdha versions did not record them.
 func (m *Manifest) hasAddresses() bool { return len(m.origin().ClientURLs) > 0 }
 

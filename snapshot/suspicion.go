@@ -62,11 +62,6 @@ func lastSuspicious(backups []*Backup) *Backup {
 // have started from an older backup, which has a lower revision.
 const minBump = 500_000_000
 
-// wasRestoredSince reports whether a restore with a revision bump lies between an earlier backup and m.
-func (m *Manifest) wasRestoredSince(earlier *Manifest) bool {
-	return m.Cluster.Lineage != earlier.Cluster.Lineage && m.Revision-earlier.Revision >= minBump
-}
-
 // suspicion returns why the new backup m seems to have lost data, or "" if it does not. It compares m with lastTrusted, the
 // newest trusted backup, which may be nil. alreadyLost is true if the cluster continues a lineage (unbroken history) whose
 // backups already seem to have lost data.
@@ -82,7 +77,7 @@ func suspicion(m *Manifest, lastTrusted *Backup, alreadyLost bool) string {
 	}
 
 	begins := m.Cluster.Lineage != lastTrusted.Cluster.Lineage
-	if !alreadyLost && m.wasRestoredSince(lastTrusted.Manifest) {
+	if begins && !alreadyLost && m.Revision-lastTrusted.Revision >= minBump {
 		return ""
 	}
 

@@ -225,8 +225,7 @@ func (p LatestPolicy) logCandidates(ctx context.Context, choice *Choice) {
 	}
 }
 
-// logOtherLineage warns if the user may want the last backup of another lineage. An older backup matters only to a restore, and
-// only if no earlier restore has replaced its cluster.
+// logOtherLineage warns if the user may want the last backup of another lineage. An older backup matters only to a restore.
 func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other *snapshot.Backup) {
 	if other == nil {
 		return
@@ -237,7 +236,7 @@ func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other
 	if other.Started.After(choice.Backup.Started) {
 		level = slog.LevelWarn
 		age = "NEWER"
-	} else if p.ForRestore && !choice.Backup.HasReplaced(other.Manifest) {
+	} else if p.ForRestore {
 		level = slog.LevelWarn
 	}
 
