@@ -173,20 +173,21 @@ const quietTime = 3 * time.Second
 func (p *progress) report(host, line string) {
 	if !p.call.Bars {
 		p.print(host, line)
-	} else if p.isDue(host, line) {
+	} else if p.isDue(host, line, quietTime) { // all hosts share the line, so a host that is still busy must soon get it back
 		console.ShowStatus(p.call.Stderr, "  "+host+": "+line)
 	}
 }
 
 // print prints a line about a host that stays on the screen.
 func (p *progress) print(host, line string) {
-	if p.isDue(host, line) {
+	if p.isDue(host, line, console.RepeatAfter) {
 		console.Printf(p.call.Stderr, "        %s\n", console.Paint(p.call.Stderr, console.Faint, text.Line(host+": "+line)))
 	}
 }
 
-// isDue reports whether it is time to show a line about a host. If so, it records the line as shown.
-func (p *progress) isDue(host, line string) bool {
+// isDue reports whether it is time to show a line about a host. If so, it records the line as shown. An unchanged line is due
+// again after repeatAfter.
+func (p *progress) isDue(host, line string, repeatAfter time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -194,7 +195,7 @@ func (p *progress) isDue(host, line string) bool {
 	switch now := cmdline.Now(); {
 	case !isKnown:
 		p.shown[host] = shownLine{at: now}
-	case now.Sub(last.at) >= console.RepeatAfter, now.Sub(last.at) >= quietTime && line != last.text:
+	case now.Sub(last.at) >= repeatAfter, now.Sub(last.at) >= quietTime && line != last.text:
 		p.shown[host] = shownLine{line, now}
 		return true
 	}
