@@ -414,9 +414,8 @@ func TestAFailedStoreIsOneAlertForAllJobs(t *testing.T) {
 		last.Passed, last.Hint = false, "check the mount"
 	}
 	s.run(10*time.Minute, "cp1 failure snapshot")
-	if hint := s.events[0].Hint; !strings.HasPrefix(hint.Text, "check the mount\netcdha daemon --once snapshot") {
-		t.Error(hint)
-	}
+	expect.Equal(t, "the hint", s.events[0].Hint.Text,
+		"check the mount\nto run the job now, add the daemon's --config to: etcdha daemon --once snapshot")
 	s.change = in("job failing") // the prune has not run again yet
 	s.run(time.Minute, "cp1 recovery snapshot")
 	s.run(time.Minute, "cp1 failure prune")
