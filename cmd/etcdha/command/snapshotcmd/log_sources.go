@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -64,6 +65,8 @@ func (r *logReader) readStore(ctx context.Context) error {
 		return err
 	}
 
+	r.logEarlierLineage(ctx, now)
+
 	catalog := now.Catalog
 	history := now.History
 	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.db.Source.Live(r.Call))
@@ -88,6 +91,24 @@ func (r *logReader) readStore(ctx context.Context) error {
 	}
 
 	return r.addInOrder(ctx, catalog, backups, history, spans)
+}
+
+// logEarlierLineage says how to list the changes from before a restore, if --since reaches back that far.
+func (r *logReader) logEarlierLineage(ctx context.Context, now *source.Choice) {
+	listed, err := now.Catalog.Index(ctx)
+	precedesSince := func(l snapshot.Listing) bool {
+		began, ok := l.Began()
+		return ok && l.Lineage == now.Backup.Cluster.Lineage && began.Before(r.since)
+	}
+	if err != nil || slices.ContainsFunc(listed, precedesSince) {
+		return // the caller reports an error of the store
+	}
+
+	earlier := now.OtherLineage(ctx)
+	if earlier != nil && earlier.Started.Before(now.Backup.Started) {
+		r.Log.Info("the list omits the changes from before the cluster was restored or created again",
+			"hint", "to list them, add --cluster "+earlier.Cluster.Name+"/"+earlier.Cluster.Lineage)
+	}
 }
 
 // addInOrder adds the changes in the given spans of the change log. It reads the changes in the gaps between the spans
@@ -205,5 +226,10 @@ func logEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 			"newest", newest.ID)
 		return
 	}
-	c.Log.Info("the list ends with the newest backup; for later changes, use --now", "id", newest.ID)
+
+	attributes := []any{"id", newest.ID}
+	if since.IsZero() {
+		attributes = append(attributes, "hint", "to search older backups too, use --since")
+	}
+	c.Log.Info("the list ends with the newest backup; for later changes, use --now", attributes...)
 }
