@@ -130,8 +130,10 @@ func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string, hasSaved b
 }
 
 func printTask(c *cmdline.Call, why string, command advice.Command) {
+	indent := ""
 	for line := range strings.SplitSeq(why+":", "\n") {
-		console.Printf(c.Stdout, "\n%s", line)
+		console.Printf(c.Stdout, "\n%s%s", indent, line)
+		indent = "   " // as far as the text after the task's number
 	}
 	console.PrintNext(c.Stdout, command)
 }

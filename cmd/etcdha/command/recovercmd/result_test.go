@@ -20,7 +20,7 @@ func TestResultHasTheWorkThatIsLeft(t *testing.T) {
 	printLeft(c, r.Tasks, []string{"cp1:/var/lib/etcd/member.1"}, false)
 	printed, err := json.Marshal(r)
 	expect.NoError(t, err)
-	expect.Contains(t, screen.String(), "Left to do:\n\n1. No service.\nRun here:\nnext  etcdha init\n\n2. The old data", "cp1:/var")
+	expect.Contains(t, screen.String(), "Left to do:\n\n1. No service.\n   Run here:\nnext  etcdha init\n\n2. The old data", "cp1:/var")
 	expect.Contains(t, string(printed), `"endpoint":{"address":"api:6443","serves":false,`, "refused",
 		`"tasks":[{"text":"No service.\nRun here","command":"etcdha init"}]`)
 }
