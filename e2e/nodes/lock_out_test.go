@@ -58,10 +58,13 @@ func replaceKeys(n *node) {
 	n.eventually(filled.Replace(steps[2]))
 }
 
-// replaceCA follows "Replace etcd's CA". It tries the last step too early, which must not restart a member.
+// replaceCA follows "Replace etcd's CA". It first tries each later step too early, which must stop.
 func replaceCA(cp1, cp2, cp3 *node) {
 	steps := blocks(cp1.t, "certificates.md", "Replace etcd's CA")
-	trust, renew, drop := steps[0], steps[1], steps[2]
+	onCP1 := strings.NewReplacer("OTHERS", "cp2 cp3")
+	trust, renew, drop := onCP1.Replace(steps[0]), steps[1], onCP1.Replace(steps[2])
+
+	expect.Equal(cp1.t, "the output of a renewal before step 1", cp1.prints(renew, 1), "")
 
 	cp1.types(trust)
 	cp1.types(renew)
