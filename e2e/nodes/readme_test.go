@@ -29,28 +29,30 @@ func TestReadmeOnNodes(t *testing.T) {
 	}
 	credentials, setUp, start, status, recovery := examples[0], examples[1], examples[2], examples[3], examples[4]
 
-	setUp.Check(t, cp1.typesAtATerminal(filled.Replace(credentials.Command+"\n"+setUp.Command), ""))
-	start.Check(t, cp1.typesAtATerminal(start.Command, ""))
+	setUp.Check(t, cp1.typesAtATerminal(filled.Replace(credentials.Command+"\n"+setUp.Command)))
+	start.Check(t, cp1.typesAtATerminal(start.Command))
 	cp1.must("rm " + recoveryKey)
 	for _, n := range all {
 		n.types("etcdha member guard")
 	}
 
 	cp1.eventually(status.Command)
-	status.Check(t, cp1.typesAtATerminal(status.Command, ""))
+	status.Check(t, cp1.typesAtATerminal(status.Command))
 
 	cp1.eventually("kubectl create configmap before")
 	c.cutPower(all[1:], all[1:]...)
-	recovery.Check(t, cp1.typesAtATerminal(recovery.Command, "yes"))
+	recovery.Check(t, cp1.typesAtATerminal(recovery.Command))
 	c.isWhole(all, "before")
 }
 
-// typesAtATerminal runs lines that have to succeed, with the answer to their question typed ahead. It returns what stays on the screen.
-func (n *node) typesAtATerminal(lines, answer string) string {
+// typesAtATerminal runs lines that have to succeed, and answers a question with yes. It returns what stays on the screen.
+func (n *node) typesAtATerminal(lines string) string {
 	n.t.Helper()
 	n.write("typed.sh", lines)
 
-	written := n.must("echo " + answer + " | script --quiet --return --echo never --command 'stty cols 120; bash typed.sh' /dev/null")
+	written := n.must(`: >transcript
+{ until grep -qE 'Type yes|^Script done' transcript; do sleep 0.2; done; echo yes; } |
+  script --quiet --flush --return --command 'stty cols 120; bash typed.sh' transcript`)
 	screen := e2etest.Screen(written)
 	n.cluster.logf("%s", screen)
 	return screen
