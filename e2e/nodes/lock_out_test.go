@@ -16,7 +16,7 @@ func TestNewKeysAndANewCA(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	cp1, cp2, cp3 := c.node("cp1"), c.node("cp2"), c.node("cp3")
-	cp1.must("etcdha member guard --yes") // the first node is the only one that would bootstrap an empty cluster
+	cp1.must("etcdha member guard --yes") // only the first node would bootstrap an empty cluster
 	o := c.protect(cp1)
 	cp1.must(`sed -i 's/snapshot: {.*/snapshot: {schedule: "* * * * *"}/' /etc/etcdha/config.yaml; etcdha init --hosts cp2,cp3`)
 	older := strings.TrimSpace(cp1.must(newestBackup))

@@ -54,7 +54,7 @@ type observeOptions struct {
 	store     option.Store
 }
 
-// recordSuccess has a host record in the store that a recovery or its dry run has succeeded. A failure is only a warning.
+// recordSuccess runs [recordTried] on a host that can read the store. A failure is only a warning.
 func recordSuccess(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) {
 	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
 		c.Log.Warn("cannot record the result in the store, so etcdha audit will not know that a recovery works", "error", err)
