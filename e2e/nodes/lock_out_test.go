@@ -55,7 +55,10 @@ func replaceKeys(n *node) {
 	filled := strings.NewReplacer("=KEY", "="+siteWriter, "=SECRET", "="+siteWriterSecret, "FILE", recoveryKey)
 
 	n.types(filled.Replace(steps[0]), steps[1])
-	n.eventually(filled.Replace(steps[2]))
+
+	// The nodes get the keys in turn, so the last one may have saved with the old keys in between.
+	const replaceBackups = `etcdha status | sed -n 's/.*then replace its backups*: //p' | sh; `
+	n.eventually(replaceBackups + filled.Replace(steps[2]))
 }
 
 // replaceCA follows "Replace etcd's CA". It first tries each later step too early, which must stop.

@@ -33,8 +33,9 @@ func (s *sources) kubernetes() []Step {
 	}}
 }
 
-// withoutAlerts has the stories that fail on any alert. Beside other stories, their members starve, which rightly raises one.
-var withoutAlerts = []string{lives, "TestOneLineChanges", "TestOneLineNodes"}
+// withoutAlerts has the stories that fail on an unexpected alert or a failed write. Beside other stories, their members starve, which
+// causes both.
+var withoutAlerts = []string{lives, "TestOneLineChanges", "TestOneLineNodes", "TestNewDisksAndReboots", "TestNewKeysAndANewCA"}
 
 // nodes gives the machine to one life at the end, which plays every kind of event.
 func (s *sources) nodes() []Step {
