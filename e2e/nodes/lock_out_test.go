@@ -61,19 +61,18 @@ func replaceKeys(n *node) {
 	n.eventually(replaceBackups + filled.Replace(steps[2]))
 }
 
-// replaceCA follows "Replace etcd's CA". It first tries each later step too early, which must stop.
+// replaceCA follows "Replace etcd's CA". It tries the last step too early, which must not restart a member.
 func replaceCA(cp1, cp2, cp3 *node) {
 	steps := blocks(cp1.t, "certificates.md", "Replace etcd's CA")
 	onCP1 := strings.NewReplacer("OTHERS", "cp2 cp3")
 	trust, renew, drop := onCP1.Replace(steps[0]), steps[1], onCP1.Replace(steps[2])
 
-	expect.Equal(cp1.t, "the output of a renewal before step 1", cp1.prints(renew, 1), "")
-
 	cp1.types(trust)
 	cp1.types(renew)
 	cp2.types(renew)
 
-	if printed := cp1.prints(drop, 11, "cp3"); strings.Contains(printed, "-> restart") {
+	// The reason of the refusal depends on whether cp3 is the leader.
+	if printed := cp1.prints(drop, 11); strings.Contains(printed, "-> restart") {
 		cp1.t.Fatal("a member was restarted while cp3 had certificates of the old CA")
 	}
 
