@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
-// The limits are for six stories at once on two cores.
+// The limits are for four stories at once on two cores.
 const (
 	commandLimit = 20 * time.Minute
 	untilLimit   = 6 * time.Minute

@@ -51,7 +51,7 @@ func (t target) runStep(step suite.Step) error {
 			return fmt.Errorf("failed: %s of make %s: %w", job.Name, t.name, err)
 		}
 		return nil
-	}, cpuTicks)
+	})
 }
 
 // say announces a step as the Makefile does.

@@ -33,9 +33,15 @@ func (s *sources) kubernetes() []Step {
 	}}
 }
 
-// withoutAlerts has the stories that fail on an unexpected alert or a failed write. Beside other stories, their members starve, which
-// causes both.
-var withoutAlerts = []string{lives, "TestOneLineChanges", "TestOneLineNodes", "TestNewDisksAndReboots", "TestNewKeysAndANewCA"}
+// withSeveralAPIServers has the stories of which only two run at once, because a control plane uses CPU even while its story waits. With
+// four of them on two cores, an apiserver does not get ready in seven minutes, and members starve, which fails writes and sends alerts.
+var withSeveralAPIServers = []string{
+	lives, "TestANodeWithoutAMember", "TestCertificatesAndNewHosts", "TestFromOneNodeToThreeAndBack", "TestFromTheLastRelease",
+	"TestNewDisksAndReboots", "TestNewKeysAndANewCA", "TestOneLineChanges", "TestOneLineNodes", "TestPods", "TestPowerCutsOfThreeNodes",
+	"TestQuotaOfAStackedEtcd", "TestReadmeOnNodes", "TestRecoverJustAfterANewNode", "TestRecoverWithOnlyAFile",
+	"TestRestartsOfAnExternalEtcd", "TestRewiring", "TestRunbookOfAnExternalEtcd", "TestSecondSite", "TestStackedToExternalAndBack",
+	"TestTheOnlyNodeReplacesItself",
+}
 
 // nodes gives the machine to one life at the end, which plays every kind of event.
 func (s *sources) nodes() []Step {
@@ -50,14 +56,14 @@ func (s *sources) nodes() []Step {
 func (s *sources) versions() []Step { return s.allOnNodes(s.tests[nodes], s.Versions...) }
 
 func (s *sources) allOnNodes(tests []string, versions ...string) []Step {
-	quiet := s.onNodes(only(withoutAlerts, tests), versions...)
-	quiet.Title, quiet.Width, quiet.Extra = "the stories that allow no alert", 2, 0
-	return []Step{s.onNodes(without(tests, withoutAlerts), versions...), quiet}
+	large := s.onNodes(only(withSeveralAPIServers, tests), versions...)
+	large.Title, large.Width = "the stories with several apiservers", 2
+	return []Step{s.onNodes(without(tests, withSeveralAPIServers), versions...), large}
 }
 
-// onNodes starts few stories, because a node uses CPU even while its story waits. With eight on two cores, apiservers starve.
+// onNodes runs four stories at once. They keep two cores busy.
 func (s *sources) onNodes(tests []string, versions ...string) Step {
-	step := Step{Title: nodes, Compile: link(nodes), Width: 3, Extra: 3}
+	step := Step{Title: nodes, Compile: link(nodes), Width: 4}
 	for _, version := range versions {
 		for _, j := range s.stories(nodes, tests, version, "-test.timeout=50m", "-kubernetes="+version) {
 			j.Env = []string{"CI=true"} // a story that lacks a program or a privilege fails

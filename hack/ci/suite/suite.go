@@ -24,8 +24,8 @@ type Step struct {
 	Compile Job
 	// Jobs start in this order.
 	Jobs []Job
-	// Width is the number of jobs that run at once. Up to Extra more start while the CPU has time to spare.
-	Width, Extra int
+	// Width is the number of jobs that run at once.
+	Width int
 }
 
 // A Job is one process. A job of tests prints the events of go test -json.
