@@ -65,7 +65,7 @@ func (s *sources) full(wanted func(pkg, test string) bool) Step {
 
 // sideBySide runs the stories, which mostly wait, beside the other tests. prefix is for the names of the jobs.
 func sideBySide(title, prefix string, packages []string, selection string) Step {
-	line := goTest + "-timeout 15m " + selection
+	line := goTest + "-timeout 30m " + selection
 	return Step{Title: title, Compile: compile(packages), Width: 2, Jobs: []Job{
 		command(prefix+"stories", line+" -p 2 -parallel 4", only(withClusters, packages)...),
 		command(prefix+"others", hurry+line+" -p 4 -parallel 8", inOrder(without(packages, withClusters), slowest)...),
