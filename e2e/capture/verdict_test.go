@@ -223,9 +223,13 @@ func (s *verdictStory) replaceKeys() func() {
 	s.config = s.writeConfig(s.member, e2etest.NewKeyring(s.T), e2etest.NewKeyring(s.T))
 	s.startDaemons()
 	return func() {
+		// The backup comes first. A daemon that cannot decrypt the newest one for 30 seconds rightly reports a second danger.
+		for _, d := range s.daemons {
+			d.Kill()
+		}
 		s.config = before
-		s.startDaemons()
 		s.save(s.config)
+		s.startDaemons()
 	}
 }
 
