@@ -51,7 +51,7 @@ var breaks = []struct {
 // new backup must be possible, and restore now must have the newest writes. Each seed begins with another break.
 func TestSafeIsEarned_long(t *testing.T) {
 	t.Parallel()
-	var seeds sync.WaitGroup // they mostly wait for the daemons, so they share one place of -parallel
+	var seeds sync.WaitGroup // they wait for minutes, so all run at once, whatever -parallel says
 	for i := range breaks {
 		seeds.Go(func() {
 			seed := *firstBreak + uint64(i)

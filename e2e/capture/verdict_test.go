@@ -39,7 +39,7 @@ var allMishaps = []func(*verdictStory) (repair func()){
 // other, and with a restore by the recovery key. Each seed begins with another mishap.
 func TestVerdictAgreesWithARestore_long(t *testing.T) {
 	t.Parallel()
-	var seeds sync.WaitGroup // they mostly wait for the daemons, so they share one place of -parallel
+	var seeds sync.WaitGroup // they wait for minutes, so all run at once, whatever -parallel says
 	for i := range allMishaps {
 		seeds.Go(func() {
 			seed := *firstVerdict + uint64(i)

@@ -79,7 +79,7 @@ func TestEachTestHasItsTier(t *testing.T) {
 	}
 	gate := s.selectorsOf("test", "test-gate")
 	all := s.selectorsOf("test", "test-long", "test-install", "test-kubernetes", "test-nodes")
-	unknown := slices.Concat(gateLong, gateNodes, longestOnHosts, withSeveralAPIServers)
+	unknown := slices.Concat(gateLong, gateNodes, longestOnHosts, needWholeMachine, withSeveralAPIServers)
 	for pkg, tests := range s.tests {
 		unknown = without(unknown, tests)
 		for _, test := range tests {

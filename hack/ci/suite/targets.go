@@ -72,14 +72,20 @@ func sideBySide(title, prefix string, packages []string, selection string) Step 
 	}}
 }
 
+// needWholeMachine has the long tests that run dozens of daemons or clients. These have limits in real time, and need more than their share
+// of two busy cores.
+var needWholeMachine = []string{"TestAHundredClusters_long", "TestSafeIsEarned_long", "TestVerdictAgreesWithARestore_long"}
+
 func (s *sources) long() []Step {
-	// The 200 clients of this test have limits in real time, and need more than their share of two busy cores.
-	const fleet = "TestAHundredClusters_long"
-	return []Step{
+	steps := []Step{
 		s.full(func(_, _ string) bool { return true }),
-		longTests("the tests that make test skips", s.packages(isLong), "-run _long$ -skip "+fleet),
-		alone(fleet, command("fleet", goTest+"-timeout 20m ./e2e/daemon -run "+fleet)),
+		longTests("the tests that make test skips", s.packages(isLong), "-run _long$ -skip "+strings.Join(needWholeMachine, "|")),
 	}
+	for _, test := range needWholeMachine {
+		packages := s.packages(func(_, name string) bool { return name == test })
+		steps = append(steps, alone(test, command(test, goTest+"-timeout 20m -run "+test, packages...)))
+	}
+	return steps
 }
 
 func longTests(title string, packages []string, selection string) Step {
